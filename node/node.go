@@ -19,6 +19,7 @@ import (
 	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
+	"headcount/node/internal/diskroom"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/handover"
@@ -56,6 +57,7 @@ type Node struct {
 	reader      *read.Reader
 	audiences   *audiences.Keeper
 	capacity    *capacity.Guard
+	disks       *diskroom.Guard
 	checks      *checks.Checker
 	uploads     *uploads.Keeper
 	replacer    *replace.Replacer
@@ -141,10 +143,13 @@ func (n *Node) assemble() (err error) {
 	})
 	n.audiences = audiences.New(n.reader, n.topology, o.Logger)
 	n.capacity = &capacity.Guard{Env: capacity.Env{
-		Self: o.Self.ID, Zone: o.Zone, Limit: o.MemoryLimit, QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes,
+		Self: o.Self.ID, Zone: o.Zone, QueueBytesMax: o.QueueBytesMax, OutboxMemoryBytes: o.OutboxMemoryBytes,
 		BudgetChanged: o.MemoryBudgetChanged, IsLow: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.MemoryLow) },
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Logger: o.Logger,
 	}}
+	n.capacity.SetLimit(o.MemoryLimit)
+	n.disks = &diskroom.Guard{Env: diskroom.Env{Self: o.Self.ID, Dir: n.dir.Path, Peers: n.peers, Shards: n.shards}}
+	replicas.OutboxRoom = n.disks.OutboxRoom
 	n.checks = &checks.Checker{
 		Every: o.CheckEvery, Database: n.memberLists,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Logger: o.Logger,
@@ -159,12 +164,12 @@ func (n *Node) assemble() (err error) {
 	n.resyncs = &resync.Runner{Env: resync.Env{
 		Database: o.Database, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity,
-		Checks: n.checks, Replacer: n.replacer, Logger: o.Logger,
+		Disks: n.disks, Checks: n.checks, Replacer: n.replacer, Logger: o.Logger,
 	}}
 	n.health = &health.Monitor{Env: health.Env{
 		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Topology: n.topology, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Replacer: n.replacer,
-		Handover: n.handover, Logger: o.Logger,
+		Disks: n.disks, Handover: n.handover, Logger: o.Logger,
 	}}
 	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
@@ -242,7 +247,7 @@ func (n *Node) run() {
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.topology.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
-		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections,
+		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections, n.disks.Watch, n.disks.Free,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}
@@ -266,6 +271,9 @@ func (n *Node) keepCore(ctx context.Context) {
 		n.options.Fatal(err)
 	}
 }
+
+// SetMemoryLimit changes [Options.MemoryLimit] while the node runs.
+func (n *Node) SetMemoryLimit(bytes int64) { n.capacity.SetLimit(bytes) }
 
 // Retire tells the other nodes that this one is about to stop, so that they do not count on it: see [Node.Weaknesses].
 func (n *Node) Retire() { n.life.Approach(life.Retiring) }

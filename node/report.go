@@ -11,8 +11,8 @@ import (
 
 // report says how this node fares, and what its groups have.
 func (n *Node) report() peers.Report {
-	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.options.MemoryLimit, LogTime: n.logTime(), Vitals: n.health.Vitals()}
-	r.Fitness = n.handover.Report()
+	r := peers.Report{Groups: make(map[string]peers.GroupReport), MemoryLimit: n.capacity.Limit(), LogTime: n.logTime(), Vitals: n.health.Vitals()}
+	r.Fitness, r.DiskRoom = n.handover.Report(), n.disks.Own()
 	r.Shortage = n.options.Connections.Shortage()
 	if n.options.Notices != nil {
 		r.Notices = n.options.Notices()

@@ -61,6 +61,9 @@ func (n *Node) admit(r *fsm.Record) error {
 			return &NotApplied{Reason: "order_by cannot be used yet: " + refusal.Reason, RetryAfter: refusal.RetryAfter}
 		}
 	}
+	if err := n.disks.Admit(r); err != nil {
+		return err
+	}
 	return n.capacity.Admit(*r)
 }
 

@@ -99,6 +99,7 @@ type Group struct {
 	snapshotRetry    time.Time                 // belongs to the goroutine that takes snapshots
 	claimed          atomic.Pointer[time.Time] // since when it claims the turn for one; nil: it does not
 	snapshotWanted   atomic.Bool
+	snapshotFrees    atomic.Bool   // see [Group.FreeDisk]
 	snapshotRequired atomic.Uint64 // an index
 	snapshotForPurge atomic.Uint64 // the same
 	applying         atomic.Uint64 // the index of the entry that the machine is applying; 0: none

@@ -22,6 +22,9 @@ const (
 	// most so many times as much as its log.
 	snapshotWritesMax = 2
 
+	// freedBytesMin is the least gain for which a snapshot is taken early. The log is deleted in files of this size.
+	freedBytesMin = 16 << 20
+
 	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
 	snapshotPutOff = "cannot take snapshot now"
 
@@ -53,6 +56,21 @@ func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) 
 // OwesSnapshot reports whether the snapshot that was last required is still missing.
 func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotRequired.Load() }
 
+// FreeDisk deletes the snapshot before the last. It also makes the next one due, if that would be much smaller than the
+// last one and the log together. nextBytes estimates its size.
+func (g *Group) FreeDisk(nextBytes int64) {
+	list, err := g.snapshots.List() // newest first
+	if err = errors.Join(err, g.snapshots.RetireOlder()); err != nil {
+		g.logger.Error("the older snapshot is not deleted", "err", err)
+		return
+	}
+	gain := g.LogBytesSinceSnapshot() - nextBytes
+	if len(list) > 0 {
+		gain += list[0].Size
+	}
+	g.snapshotFrees.Store(gain >= max(nextBytes/2, freedBytesMin))
+}
+
 // mustSnapshot reports whether the replica is to take a snapshot now. One that is only due waits for its turn, unless
 // the log has become twice as long as it should ever be.
 func (g *Group) mustSnapshot(shards int) bool {
@@ -64,7 +82,7 @@ func (g *Group) mustSnapshot(shards int) bool {
 		return true
 	}
 	due, overdue := g.snapshotDue(g.options.SnapshotBytes, g.options.ReplayMax/time.Duration(shards))
-	if !due {
+	if due = due || g.snapshotFrees.Load(); !due {
 		g.claimed.Store(nil)
 	}
 	return overdue || due && g.hasTurn()
@@ -94,6 +112,7 @@ func (g *Group) snapshotDue(bytesMin int64, replayMax time.Duration) (due, overd
 func (g *Group) snapshot(ctx context.Context) {
 	g.claim()
 	defer g.claimed.Store(nil)
+	defer g.snapshotFrees.Store(false)
 	if !g.transport.UnlessInstalling(func() { g.takeSnapshot(ctx) }) {
 		g.WantSnapshot()
 	}

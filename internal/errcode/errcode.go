@@ -9,6 +9,7 @@ const (
 	NoSuchSegment      Code = "no-such-segment"      // the source of a replacement has no members
 	NoLinearizableRead Code = "no-linearizable-read" // the same read may succeed if it need not be linearizable
 	MemoryShort        Code = "memory-short"         // drafts are refused, or an upload was given up, so that other writes go on
+	DiskFull           Code = "disk-full"            // the disks of a shard's majority have no room for this kind of write
 )
 
 // The codes of rejected records.

@@ -27,6 +27,7 @@ const (
 	NodeDown       Code = "node-down"
 	WritesLost     Code = "writes-lost"
 	MemoryFull     Code = "memory-full"
+	DiskFull       Code = "disk-full"
 	SegmentsFull   Code = "segments-full"
 	OutboxFull     Code = "outbox-full"
 	PostgresGap    Code = "postgres-gap"
@@ -104,6 +105,7 @@ var Kinds = []Kind{
 	{Code: ReplicasDiffer, Severity: Critical, Advice: "start the nodes that are missing; if none is, let those with wrong counts leave, remove their data directories, and let them join anew"},
 	{Code: WritesLost, Severity: Critical, Lasts: true, Event: true, Advice: `keep that node's data directory, and see "Acknowledged writes are lost" in docs/RECOVERY.md`},
 	{Code: MemoryFull, Severity: Critical, Lasts: true, Advice: "give the nodes more, add nodes and split, empty segments, or wait for a tick to remove what has expired"},
+	{Code: DiskFull, Severity: Critical, After: 2 * time.Second, Advice: "make room on those disks without deleting the nodes' files, or bring PostgreSQL back if it is down; writes then resume by themselves"},
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
 	{Code: PostgresReplaced, Severity: Critical, After: 3 * time.Second, Lasts: true, Acts: true, Advice: "restore the database, or correct postgres.url; if all nodes show this, and you want to begin anew in that database, run headcount dismiss postgres-replaced"},
@@ -122,9 +124,9 @@ var Kinds = []Kind{
 	{Code: ReplicaDamaged, Severity: Warning, Lasts: true, Event: true, Advice: "the other nodes send it anew by themselves; test the disk and the memory of the node, then dismiss this"},
 	{Code: WritesSlow, Severity: Warning, After: 30 * time.Second, Advice: "look at the disks, processors and network, write less, or add nodes"},
 	{Code: RecordsRejected, Severity: Warning, Advice: "correct the sender, and send them again; its replies have the details, and the node's log names its token"},
-	{Code: MemoryCapped, Severity: Warning, Advice: "raise the limit of the container or service, or lower write.memory_bytes_max, and restart the node"},
+	{Code: MemoryCapped, Severity: Warning, Advice: "raise the limit of the container or service, or lower write.memory_bytes_max and restart the node"},
 	{Code: MemoryLow, Severity: Warning, After: 5 * time.Second, Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused"},
-	{Code: DiskLow, Severity: Warning, Advice: "make room, because a node ends when it cannot write"},
+	{Code: DiskLow, Severity: Warning, Advice: "make room: additions are refused when most disks of a shard are nearly full, and a node ends when it cannot write"},
 	{Code: PostgresUnset, Severity: Warning, After: 2 * time.Second, Advice: "set postgres.url or HEADCOUNT_POSTGRES_URL there, and restart it"},
 	{Code: PostgresDown, Severity: Warning, After: 5 * time.Second, Advice: "repair this before an outbox is full, or raise postgres.outbox_bytes_max with headcount set to gain time; nothing is lost meanwhile"},
 	{Code: PostgresBehind, Severity: Warning, Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks"},

@@ -22,7 +22,6 @@ import (
 // Env is what a [Guard] is given.
 type Env struct {
 	Self, Zone        string // of the node
-	Limit             int64  // bytes of this process; 0: none
 	QueueBytesMax     int
 	OutboxMemoryBytes int64
 	BudgetChanged     func(budget int64) // nil, or told the [Env.BudgetOf] the shards that this node holds
@@ -39,6 +38,7 @@ type Env struct {
 // Guard is what one node knows of the memory of all. Its methods may be called from any goroutine.
 type Guard struct {
 	Env
+	limit   atomic.Int64
 	budget  atomic.Int64
 	full    atomic.Pointer[fullMemory]       // nil: puts are taken
 	short   atomic.Pointer[fault.NotApplied] // nil: those of drafts are taken too
@@ -46,6 +46,12 @@ type Guard struct {
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
 }
+
+// SetLimit sets the memory of this process, in bytes; 0: it has no limit.
+func (gd *Guard) SetLimit(bytes int64) { gd.limit.Store(bytes) }
+
+// Limit returns what [Guard.SetLimit] has set.
+func (gd *Guard) Limit() int64 { return gd.limit.Load() }
 
 // Budget returns that of this node, 0 if it has no limit.
 func (gd *Guard) Budget() int64 { return gd.budget.Load() }
@@ -64,7 +70,7 @@ func (gd *Guard) Findings() []finding.Finding {
 // Use counts this node's memberships as [Guard.whoIsFull] does. It leaves out the size of the process.
 func (gd *Guard) Use(c *shards.Core) peers.MemoryUse {
 	used, held := usedBy(c, gd.Self, usedBytes(c))
-	m := peers.MemoryUse{MembershipsBytes: used, LimitBytes: gd.Limit}
+	m := peers.MemoryUse{MembershipsBytes: used, LimitBytes: gd.Limit()}
 	if m.LimitBytes > 0 {
 		m.BudgetBytes = gd.budgetFor(m.LimitBytes, held)
 	}

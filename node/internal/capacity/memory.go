@@ -85,7 +85,7 @@ func (gd *Guard) Admit(r fsm.Record) error {
 
 // Watch keeps track of whether any node is full, until ctx ends.
 func (gd *Guard) Watch(ctx context.Context) {
-	gauges := map[string]*gauge{gd.Self: {limit: gd.Limit}} // of nodes that are down too
+	gauges := make(map[string]*gauge) // of nodes that are down too
 	wait.Every(ctx, CheckEvery, func() {
 		if c := gd.Shards.Core(); c != nil {
 			gd.endCostlyBackups(c)
@@ -99,7 +99,8 @@ func (gd *Guard) Watch(ctx context.Context) {
 // endCostlyBackups ends a backup before what it keeps from being freed exceeds the node's memory. That is what writes
 // and a split have overwritten, and the backup has not read yet.
 func (gd *Guard) endCostlyBackups(c *shards.Core) {
-	if gd.Limit == 0 {
+	limit := gd.Limit()
+	if limit == 0 {
 		return
 	}
 	held := c.Replicas()
@@ -107,7 +108,7 @@ func (gd *Guard) endCostlyBackups(c *shards.Core) {
 	for _, r := range held {
 		kept, used = kept+r.Machine.ViewBytes(), used+r.Machine.UsedBytes()
 	}
-	if kept > memoryPerShard && used+kept > gd.ceilingFor(gd.Limit, len(held)) {
+	if kept > memoryPerShard && used+kept > gd.ceilingFor(limit, len(held)) {
 		for _, s := range c.Shards {
 			s.Frozen.Close()
 		}
@@ -127,10 +128,15 @@ func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory
 		}
 		g, isSelf := gauges[id], id == gd.Self
 		r, heard := gd.Peers.Latest(id)
-		if heard {
+		if isSelf {
+			g.limit = gd.Limit()
+		} else if heard {
 			g.limit = r.MemoryLimit
 		}
 		if g.limit == 0 {
+			if isSelf {
+				gd.budget.Store(0)
+			}
 			continue
 		}
 		used, shards := usedBy(c, id, bytes())

@@ -19,7 +19,7 @@ func (gd *Guard) Load() (load cluster.Load, known bool) {
 	for number, s := range c.Shards {
 		load.Leaderless[number] = s.Age() > peers.ReportFreshFor
 	}
-	limits := map[string]int64{gd.Self: gd.Limit}
+	limits := map[string]int64{gd.Self: gd.Limit()}
 	known = c.Document.Nodes[gd.Self].Zone == gd.Zone
 	for id, node := range c.Document.Nodes {
 		if r, heard := gd.Peers.Latest(id); heard && r.Groups[groups.ClusterName].Applied > 0 {
@@ -41,7 +41,7 @@ func (gd *Guard) Room(c *shards.Core) cluster.Room {
 	room.Load, _ = gd.Load()
 	room.InPlace = gd.Peers.InForce(peers.VersionPreparedSplits)
 	for id := range c.Document.Nodes {
-		room.Limits[id] = gd.Limit
+		room.Limits[id] = gd.Limit()
 		if r, _ := gd.Peers.Latest(id); r.Node != "" {
 			room.Limits[id] = r.MemoryLimit
 		}

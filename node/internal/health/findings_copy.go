@@ -17,7 +17,7 @@ const copyBehindSeconds = 60
 // copyFindings judges the copy of the shards that have a leader which has caught up.
 func copyFindings(state *cluster.State, reports map[string]peers.Report) []finding.Finding {
 	var room peers.OutboxRoom
-	var limited bool
+	var limited, disksFillFirst, disksAreFull bool
 	var failing, behind []finding.Finding
 	for number := range state.ShardCount() {
 		leader, led := currentLeader(state.Shard(number), groups.ShardName(uint32(number)), reports)
@@ -26,6 +26,7 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 		}
 		copied := *leader.Copied
 		room, limited = room.With(copied), limited || copied.OutboxBytesMax > 0
+		disksFillFirst, disksAreFull = disksFillFirst || leader.DisksFillFirst, disksAreFull || leader.DisksAreFull
 		switch {
 		case copied.PostgresFailure != "":
 			f := finding.New(finding.PostgresDown, "%s", copied.PostgresFailure)
@@ -52,7 +53,12 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 		}
 	}
 	outlook := "so they wait in the outbox"
-	if limited {
+	switch {
+	case disksAreFull:
+		outlook += "; the disks of a shard have no room for more, so it refuses additions"
+	case disksFillFirst && room.Used < 1:
+		outlook += "; " + describeDiskRoom(room)
+	case limited:
 		outlook += "; " + describeRoom(room)
 	}
 	for i, f := range failing {
@@ -75,4 +81,13 @@ func describeRoom(room peers.OutboxRoom) string {
 		return used + " and has not grown lately; once one is full, its shard refuses writes"
 	}
 	return fmt.Sprintf("%s, and at the present rate one is full in about %s; then its shard refuses writes", used, finding.Roughly(room.FullSeconds))
+}
+
+// describeDiskRoom is describeRoom for disks that are smaller than the outbox's limit asks for.
+func describeDiskRoom(room peers.OutboxRoom) string {
+	used := fmt.Sprintf("the fullest outbox is %d%% full, but the disks will be full first", int(100*room.Used))
+	if room.FullSeconds == 0 {
+		return used + "; then additions are refused"
+	}
+	return fmt.Sprintf("%s, at the present rate in about %s; then additions are refused", used, finding.Roughly(room.FullSeconds))
 }

@@ -9,7 +9,8 @@ import (
 
 // OwnFindings returns what only this node can see, as it is now.
 func (mn *Monitor) OwnFindings() []finding.Finding {
-	found := slices.Concat(mn.Topology.Findings(), mn.Peers.DetourFindings(), mn.Peers.SetBackFindings(), mn.Groups.Findings(), mn.vitalsFindings(), mn.Capacity.Findings(), mn.Handover.Findings())
+	found := slices.Concat(mn.Topology.Findings(), mn.Peers.DetourFindings(), mn.Peers.SetBackFindings(), mn.Groups.Findings(), mn.vitalsFindings(), mn.Capacity.Findings(),
+		mn.Disks.Findings(), mn.Handover.Findings())
 	if mn.Resyncs.IsLoading() {
 		found = append(found, finding.New(finding.ResyncRunning, "it is running a resync, and all nodes refuse writes until that ends").On(mn.Self))
 	}

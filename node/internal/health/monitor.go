@@ -17,6 +17,7 @@ import (
 	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
+	"headcount/node/internal/diskroom"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/handover"
@@ -43,6 +44,7 @@ type Env struct {
 	Topology *topology.Topology
 	Shards   *shards.Set
 	Capacity *capacity.Guard
+	Disks    *diskroom.Guard
 	Resyncs  *resync.Runner
 	Replacer *replace.Replacer
 	Checks   *checks.Checker

@@ -2,14 +2,12 @@ package health
 
 import (
 	"context"
-	"fmt"
 	"math"
-	"os"
-	"syscall"
 	"time"
 
 	"headcount/internal/finding"
 	"headcount/internal/metric"
+	"headcount/internal/resource"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
@@ -61,7 +59,7 @@ func (mn *Monitor) WatchVitals(ctx context.Context) {
 		v.WritesPerSecond, v.Commit = summarize(shards, recent.length())
 		full := mn.Capacity.IsFull()
 		found := raised.update(mn.Self, condition{
-			memory: v.Memory, memoryFull: full, disk: v.Disk, snapshotBytes: snapshotBytes(c), shards: shards,
+			memory: v.Memory, memoryFull: full, disk: v.Disk, room: mn.Disks.Own(), shards: shards,
 		})
 		mn.latest.Store(&reading{v, found, time.Now()})
 	})
@@ -85,31 +83,17 @@ func summarize(shards []shardWrites, over time.Duration) (perSecond float64, com
 // measureMemory adds the size of the process to that of the memberships.
 func (mn *Monitor) measureMemory(c *shards.Core) peers.MemoryUse {
 	m := mn.Capacity.Use(c)
-	var mapped, resident int64 // pages
-	if text, err := os.ReadFile("/proc/self/statm"); err == nil {
-		if _, err := fmt.Sscan(string(text), &mapped, &resident); err == nil {
-			m.ProcessBytes = resident * int64(os.Getpagesize())
-		}
-	}
+	m.ProcessBytes = resource.ProcessMemory()
 	return m
 }
 
 // MeasureDisk returns nil if the file system does not tell its size.
 func MeasureDisk(dir string) *peers.DiskUse {
-	var fs syscall.Statfs_t
-	if err := syscall.Statfs(dir, &fs); err != nil || fs.Blocks == 0 {
+	space, known := resource.Disk(dir)
+	if !known {
 		return nil
 	}
-	return &peers.DiskUse{FreeBytes: int64(fs.Bavail) * int64(fs.Bsize), SizeBytes: int64(fs.Blocks) * int64(fs.Bsize)}
-}
-
-// snapshotBytes estimates what one more snapshot of each replica takes of the disk.
-func snapshotBytes(c *shards.Core) (bytes int64) {
-	for _, r := range c.Replicas() {
-		s := r.Machine.Stats()
-		bytes += r.Machine.UsedBytes() + s.OutboxBytes + s.OutboxWindowBytes
-	}
-	return bytes
+	return &peers.DiskUse{FreeBytes: space.Free, SizeBytes: space.Size}
 }
 
 // postgresLag returns nil unless this node leads a shard that is copied.

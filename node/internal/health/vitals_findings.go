@@ -7,6 +7,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/node/internal/diskroom"
 	"headcount/node/internal/peers"
 )
 
@@ -15,6 +16,8 @@ const (
 	// nearly filled may still hold all that the node needs. Two more snapshots must fit beside diskSpare.
 	diskFreeShare = 0.15
 	diskSpare     = 2 << 30
+	// A disk is also low, whatever its size, somewhat before it has no room for additions.
+	diskWarningFactor = 1.25
 	// diskFull has no room for the next segment of a log.
 	diskFull = 16 << 20
 
@@ -43,11 +46,11 @@ func (a *alarm) update(value float64, l levels) bool {
 
 // condition is what the findings of a node's vitals are judged by.
 type condition struct {
-	memory        peers.MemoryUse
-	memoryFull    bool // on any node
-	disk          *peers.DiskUse
-	snapshotBytes int64
-	shards        []shardWrites
+	memory     peers.MemoryUse
+	memoryFull bool // on any node
+	disk       *peers.DiskUse
+	room       *peers.DiskRoom // of the same disk
+	shards     []shardWrites
 }
 
 // alarms are those that the last condition has left raised.
@@ -58,8 +61,9 @@ type alarms struct {
 
 // update returns the findings of a node's next condition.
 func (a *alarms) update(node string, c condition) (found []finding.Finding) {
-	if d := c.disk; d != nil {
-		wanted := min(diskFreeShare*float64(d.SizeBytes), float64(diskSpare+2*c.snapshotBytes))
+	if d := c.disk; d != nil && c.room != nil {
+		wanted := min(diskFreeShare*float64(d.SizeBytes), float64(diskSpare+2*c.room.SnapshotBytes))
+		wanted = max(wanted, diskWarningFactor*float64(diskroom.Kept(*c.room)))
 		if a.disk.update(wanted/float64(max(d.FreeBytes, 1)), diskLevels) {
 			f := finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node)
 			if d.FreeBytes < diskFull {

@@ -13,7 +13,10 @@ import (
 func TestWhichConditionsAreFindings(t *testing.T) {
 	const gib = 1 << 30
 	disk := func(free, size, snapshots float64) condition {
-		return condition{disk: &peers.DiskUse{FreeBytes: int64(free * gib), SizeBytes: int64(size * gib)}, snapshotBytes: int64(snapshots * gib)}
+		return condition{
+			disk: &peers.DiskUse{FreeBytes: int64(free * gib), SizeBytes: int64(size * gib)},
+			room: &peers.DiskRoom{FreeBytes: int64(free * gib), SnapshotBytes: int64(snapshots * gib), Replicas: 1},
+		}
 	}
 	memory := func(percent int64, full bool) condition {
 		return condition{memory: peers.MemoryUse{MembershipsBytes: percent, BudgetBytes: 100}, memoryFull: full}
@@ -40,6 +43,7 @@ func TestWhichConditionsAreFindings(t *testing.T) {
 		{"a small disk", finding.DiskLow, []condition{disk(.16, 1, 0), disk(.14, 1, 0), disk(.18, 1, 0), disk(.2, 1, 0), disk(.16, 1, 0), disk(0, 1, 0)}, "-xx--x"},
 		{"a large disk", finding.DiskLow, []condition{disk(5, 50, 0), disk(10, 1000, 0), disk(1.9, 1000, 0), disk(2.4, 1000, 0), disk(3, 1000, 0)}, "--xx-"},
 		{"large snapshots", finding.DiskLow, []condition{disk(30, 1000, 10), disk(20, 1000, 10), disk(20, 100, 10)}, "-x-"},
+		{"before additions are refused", finding.DiskLow, []condition{disk(3.2, 10, 2), disk(2.8, 10, 2)}, "-x"},
 		{"memory", finding.MemoryLow, []condition{memory(84, false), memory(86, false), memory(81, false), memory(79, false), memory(84, false)}, "-xx--"},
 		{"full memory", finding.MemoryLow, []condition{memory(99, false), memory(101, true), memory(83, false)}, "x-x"},
 		{"no limit", finding.MemoryLow, []condition{{memory: peers.MemoryUse{MembershipsBytes: 100 * gib}}}, "-"},

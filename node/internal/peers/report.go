@@ -49,6 +49,7 @@ type Report struct {
 
 	Processors cluster.Processors `json:"processors,omitzero"`
 	Vitals     *Vitals            `json:"vitals,omitempty"`
+	DiskRoom   *DiskRoom          `json:"diskRoom,omitempty"` // from version 20 on
 	Fitness    Fitness            `json:"fitness,omitzero"`
 
 	// Found is what this node has found wrong for long enough. Warnings says much the same to older programs.
@@ -83,6 +84,10 @@ type GroupReport struct {
 
 	// FailingSegment is the one that [Copied.PostgresFailure] is about, if any.
 	FailingSegment string `json:"failingSegment,omitempty"`
+
+	// With Copied: the disks of the shard's majority will refuse additions before the outbox is full, or do so now.
+	DisksFillFirst bool `json:"disksFillFirst,omitempty"`
+	DisksAreFull   bool `json:"disksAreFull,omitempty"`
 
 	// Unconfirmed is how long ago a majority last confirmed a shard's leader. Another may have been elected since.
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
@@ -133,7 +138,7 @@ type Copied struct {
 	AvoidablePerSecond int64 `json:"avoidablePerSecond,omitempty"`
 
 	OutboxBytesMax    int64 `json:"outboxBytesMax,omitempty"`    // at which the shard refuses writes
-	OutboxFullSeconds int64 `json:"outboxFullSeconds,omitempty"` // until then, while the outbox grows
+	OutboxFullSeconds int64 `json:"outboxFullSeconds,omitempty"` // until then, or until the disks are full, while the outbox grows
 }
 
 // Replica is one shard's copy on one node.

@@ -35,3 +35,10 @@ type PostgresLag struct {
 	Rows    int64 `json:"rows"`
 	Seconds int64 `json:"seconds"` // for which the oldest has waited
 }
+
+// DiskRoom is what package diskroom judges a node's disk by. It is measured more often than [Vitals].
+type DiskRoom struct {
+	FreeBytes     int64 `json:"freeBytes"`
+	SnapshotBytes int64 `json:"snapshotBytes"` // that one more snapshot of each replica would take
+	Replicas      int   `json:"replicas"`
+}

@@ -1,8 +1,11 @@
 package replica
 
 import (
+	"fmt"
 	"time"
 
+	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 )
 
@@ -27,8 +30,7 @@ func (r *Replica) Findings() (found []finding.Finding) {
 		return found
 	}
 	if s := r.Machine.Stats(); s.Settings.SegmentsMax > 0 && uint64(s.Segments) >= s.Settings.SegmentsMax {
-		f := finding.New(finding.SegmentsFull, "writes to new segments are refused, because there are %d, and cluster.segments_max is %d", s.Segments, s.Settings.SegmentsMax)
-		found = append(found, f.In(shard).At(r.refused.segments.Latest(r.Clock.Now())))
+		found = append(found, r.segmentsFull(s).In(shard).At(r.refused.segments.Latest(r.Clock.Now())))
 	}
 	if before := r.Machine.Stats(); r.Machine.OutboxIsFull() {
 		f := finding.New(finding.OutboxFull, "writes are refused, because the outbox is full")
@@ -39,4 +41,21 @@ func (r *Replica) Findings() (found []finding.Finding) {
 		found = append(found, f.In(shard).At(r.refused.outbox.Latest(r.Clock.Now())))
 	}
 	return found
+}
+
+// segmentsFull also names the segments that no list shows: those with only expired members, which count until the tick.
+func (r *Replica) segmentsFull(s fsm.Stats) finding.Finding {
+	f := finding.New(finding.SegmentsFull, "writes to new segments are refused, because there are %d, and cluster.segments_max is %d", s.Segments, s.Settings.SegmentsMax)
+	expired, schedule := s.Segments, r.Schedule()
+	r.Machine.Counts(r.Clock.Now(), func(title string, _ int64) {
+		if draft.UploadOf(title) == 0 { // such drafts take no place
+			expired--
+		}
+	})
+	if expired <= 0 || schedule == nil {
+		return f
+	}
+	tick := schedule.Next(time.Unix(r.Clock.Now(), 0)).UTC().Format(time.RFC3339)
+	f.Message += fmt.Sprintf("; %d of them have only expired members, are not listed, and free their places at the next tick, at %s", expired, tick)
+	return f.Advise("wait for that tick, or run headcount set cluster.segments_max with a higher number, which takes effect at once")
 }

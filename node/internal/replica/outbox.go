@@ -147,8 +147,11 @@ func (o *Outbox) Overtaken(index uint64) { o.of.overtaken.Store(index) }
 
 // Ack replicates that PostgreSQL has everything up to index.
 func (o *Outbox) Ack(ctx context.Context, index uint64) error {
-	if index > o.Acked() && index >= o.of.Machine.OutboxLast() {
-		o.of.copyIdleAt.Store(o.of.Clock.Now())
+	if now := o.of.Clock.Now(); index > o.Acked() {
+		o.of.copyAdvancedAt.Store(now)
+		if index >= o.of.Machine.OutboxLast() {
+			o.of.copyIdleAt.Store(now)
+		}
 	}
 	_, err := o.of.Group.Apply(ctx, fsm.AppendAck(nil, index))
 	return err

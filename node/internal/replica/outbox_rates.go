@@ -59,9 +59,9 @@ func (o *outboxRates) add(now outboxSample) {
 	})
 }
 
-// report adds the rates, and when they fill the outbox. It also corrects the age of the oldest row, which the machine
-// knows only by the block.
-func (o *outboxRates) report(c *peers.Copied, now time.Time) {
+// report adds the rates, and when they fill the outbox or its room on the disks. It also corrects the age of the oldest
+// row, which the machine knows only by the block.
+func (o *outboxRates) report(c *peers.Copied, diskRoom int64, now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	c.OutboxOldestSeconds = min(c.OutboxOldestSeconds, int64(now.Sub(o.reached).Seconds())+1)
@@ -73,7 +73,7 @@ func (o *outboxRates) report(c *peers.Copied, now time.Time) {
 		c.WrittenPerSecond = int64(float64(last.Written-first.Written) / over.Seconds())
 		c.CopiedPerSecond = int64(float64(max(last.Copied-first.Copied, 0)) / over.Seconds())
 		c.AvoidablePerSecond = int64(float64(max(last.SmallRenewals-first.SmallRenewals, 0)) / over.Seconds())
-		if room, grown := c.OutboxBytesMax-c.OutboxBytes, last.bytes-first.bytes; room > 0 && grown > 0 {
+		if room, grown := min(c.OutboxBytesMax-c.OutboxBytes, diskRoom), last.bytes-first.bytes; room > 0 && grown > 0 {
 			c.OutboxFullSeconds = int64(math.Ceil(over.Seconds() * float64(room) / float64(grown)))
 		}
 	}

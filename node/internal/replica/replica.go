@@ -67,8 +67,9 @@ type Replica struct {
 	purges         purges
 	failingSegment atomic.Pointer[string] // see [Outbox.FailsAt]
 
-	copyIdleAt atomic.Int64  // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
-	overtaken  atomic.Uint64 // see [Outbox.Overtaken]
+	copyIdleAt     atomic.Int64  // when PostgreSQL was last seen to have all of the outbox, in this leadership; Unix seconds
+	copyAdvancedAt atomic.Int64  // when it last took new entries, likewise
+	overtaken      atomic.Uint64 // see [Outbox.Overtaken]
 
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
 	unprepared  atomic.Pointer[error]       // of the last attempt to begin one

@@ -36,9 +36,11 @@ func (r *Replica) Report() peers.GroupReport {
 		if g.Passed >= r.Machine.OutboxLast() { // later entries have no rows
 			g.Passed = s.Index
 		}
+		room := r.OutboxRoom(r.Shard)
+		g.DisksFillFirst, g.DisksAreFull = room < g.Copied.OutboxBytesMax-s.OutboxBytes, room == 0
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
-			r.rates.report(g.Copied, time.Now())
+			r.rates.report(g.Copied, room, time.Now())
 		}
 		if settings := r.Document.Newest().Settings; settings.ExpiryStepForAll && settings.ExpiryStepSeconds >= fsm.SmallRenewalSeconds {
 			g.Copied.AvoidablePerSecond = 0 // the small renewals that are left have asked to stay exact, or repair the copy

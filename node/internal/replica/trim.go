@@ -12,9 +12,11 @@ import (
 // commandAwaitedMax is how many seconds the log may end with one of Raft's own entries.
 const commandAwaitedMax = 60
 
-// allowPurges writes the entries that the replicas' purges need, until ctx ends. This node leads the shard.
+// allowPurges writes the entries that the replicas' purges and full disks need, until ctx ends. This node leads the shard.
 func (r *Replica) allowPurges(ctx context.Context) {
 	r.copyIdleAt.Store(0)
+	r.copyAdvancedAt.Store(0)
+	var squeeze windowSqueeze
 	wait.Every(ctx, purgeCheckEvery, func() {
 		now, certain := r.Clock.Certain()
 		if !certain {
@@ -26,6 +28,8 @@ func (r *Replica) allowPurges(ctx context.Context) {
 		if age := int64(r.Document.Newest().Settings.OutboxWindowSeconds); age > 0 {
 			before = max(before, r.copyIdleAt.Load()-age)
 		}
+		copySeenAt := max(r.copyIdleAt.Load(), r.copyAdvancedAt.Load())
+		before = max(before, squeeze.next(now, r.OutboxRoom(r.Shard) == 0, h.Window, copySeenAt))
 		var err error
 		if h.Window > 0 && h.Window < before {
 			err = r.trim(ctx, before)
@@ -36,6 +40,27 @@ func (r *Replica) allowPurges(ctx context.Context) {
 			r.logger.Debug("a purge has to wait", "err", err)
 		}
 	})
+}
+
+// windowSqueeze shortens the window while the shard's disks refuse additions, which would otherwise last until the window
+// has grown old. It takes only as much as is needed, and nothing while PostgreSQL is down: a database that comes back from
+// a backup needs the window.
+type windowSqueeze struct {
+	lastAt int64 // the last time that the disks had room, or that the window was shortened; Unix seconds
+}
+
+// next returns the instant before which the window is to be dropped, or 0. Each time that PostgreSQL is seen at work, that is
+// the older half. oldest is the beginning of the window, 0 if it is empty.
+func (s *windowSqueeze) next(now int64, disksAreFull bool, oldest, copySeenAt int64) (before int64) {
+	if !disksAreFull {
+		s.lastAt = now
+		return 0
+	}
+	if oldest == 0 || copySeenAt <= s.lastAt {
+		return 0
+	}
+	s.lastAt = now
+	return (oldest+copySeenAt)/2 + 1
 }
 
 // trim drops from the window what was applied before an instant. The first time in a cluster that was upgraded, it puts

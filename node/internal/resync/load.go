@@ -194,6 +194,9 @@ func (l *loader) add(ctx context.Context, to *shards.Shard, r fsm.Record, id str
 		if err := l.awaitMemory(ctx); err != nil {
 			return err
 		}
+		if err := l.runner.Disks.AdmitTo(to.Number, r.Op); err != nil {
+			return err
+		}
 	}
 	r.Number = l.mark.Indexes[to.Number]
 	t, err := to.Add(write.Bulk, r, nil, l.sharesBatches && r.Op == fsm.OpLoadSegment)

@@ -18,6 +18,7 @@ import (
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
+	"headcount/node/internal/diskroom"
 	"headcount/node/internal/document"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -42,6 +43,7 @@ type Env struct {
 	Shards   *shards.Set
 	Reader   *read.Reader
 	Capacity *capacity.Guard
+	Disks    *diskroom.Guard
 	Checks   *checks.Checker
 	Replacer *replace.Replacer
 	Logger   *slog.Logger

@@ -34,6 +34,7 @@ type Batcher struct {
 		sync.Mutex
 		queues      ByLane[batchQueue]
 		bytes       int
+		sentBytes   int64
 		closed      bool
 		lastRemoval uint64
 	}
@@ -145,6 +146,7 @@ func (q *Batcher) take(lane Lane) *batch {
 	l.waiting[0] = nil
 	l.waiting = l.waiting[1:]
 	q.mu.bytes -= len(b.records)
+	q.mu.sentBytes += int64(len(b.records))
 	l.inFlight++
 	l.lastSize = len(b.records)
 	q.Sizes.Observe(b.count)
@@ -182,6 +184,13 @@ func (q *Batcher) QueuedBytes() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.mu.bytes
+}
+
+// SentBytes returns the size of all records that have left the queue.
+func (q *Batcher) SentBytes() int64 {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.mu.sentBytes
 }
 
 // Run sends batches until ctx ends, and then fails what is queued. instance and epoch name this start of this node:

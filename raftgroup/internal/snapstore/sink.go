@@ -7,16 +7,22 @@ import (
 	"hash/crc32"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/durable"
+	"headcount/internal/resource"
 )
 
 // dirtyBytes is how much of a snapshot may wait in the page cache, rounded up to whole writes. If all of it waited for
 // the sync at the end, so would the log on the same disk.
 const dirtyBytes = 1 << 20
+
+// freeBytesMin is what a snapshot leaves of its disk. A snapshot may fail, but a log that cannot begin its next file
+// ends the process.
+const freeBytesMin = 48 << 20
 
 // Create implements [raft.SnapshotStore]. Its sink has no buffer.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64,
@@ -63,9 +69,16 @@ func (s *snapshotSink) Write(p []byte) (n int, err error) {
 	}
 	s.meta.Size += int64(n)
 	if s.dirty += n; s.dirty >= dirtyBytes && err == nil {
-		s.dirty, err = 0, s.store.writeOut(s.file)
+		s.dirty, err = 0, errors.Join(s.store.writeOut(s.file), s.checkRoom())
 	}
 	return n, err
+}
+
+func (s *snapshotSink) checkRoom() error {
+	if space, known := resource.Disk(s.store.dir); known && space.Free < freeBytesMin {
+		return fmt.Errorf("the last %d MiB of the disk are kept for the logs: %w", freeBytesMin>>20, syscall.ENOSPC)
+	}
+	return nil
 }
 
 // Close syncs the file, and makes the snapshot the newest. If that fails, it is removed. Close may be called again.

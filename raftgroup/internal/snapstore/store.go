@@ -114,6 +114,18 @@ func (s *Store) RetireBefore(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.endReadersBefore(index)
+	return s.retireBefore(index)
+}
+
+// RetireOlder retires the snapshot before the last, unless the last is damaged. Whoever reads it may go on.
+func (s *Store) RetireOlder() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.retireBefore(s.Covered())
+}
+
+// retireBefore is [Store.RetireBefore] without ending any reader. The caller holds mu.
+func (s *Store) retireBefore(index uint64) error {
 	all, err := s.List()
 	if err != nil {
 		return err

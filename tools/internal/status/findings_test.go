@@ -54,7 +54,7 @@ INFO releases-differ: the cluster, since 1970-01-01 00:01:00Z
   what to do: upgrade
 
 cluster c `
-	page, messages := show(t, server), []string{"no room", "it replays", "a bug", "two releases", "n2 is not ready: it is stopping", "refused", "is 25% full, and one will be full in about 2 hours"}
+	page, messages := show(t, server), []string{"no room", "it replays", "a bug", "two releases", "n2 is not ready: it is stopping", "refused", "is 25% full, and an outbox or the disks will be full in about 2 hours"}
 	if !strings.HasPrefix(page, want) {
 		t.Errorf("got:\n%s\nwant at its beginning:\n%s", page, want)
 	}

@@ -79,7 +79,7 @@ func writeCopy(out io.Writer, c client.CopyStatus) {
 	if c.State != "current" && c.OutboxUsed > 0 {
 		fmt.Fprintf(out, "postgres: the fullest outbox is %d%% full", int(100*c.OutboxUsed))
 		if c.OutboxFullSeconds > 0 {
-			fmt.Fprintf(out, ", and one will be full in about %s", finding.Roughly(c.OutboxFullSeconds))
+			fmt.Fprintf(out, ", and an outbox or the disks will be full in about %s", finding.Roughly(c.OutboxFullSeconds))
 		}
 		fmt.Fprintln(out)
 	}
