@@ -9,8 +9,10 @@ import (
 	"os"
 	"strings"
 
+	"headcount/cli/internal/limits"
 	"headcount/cli/internal/retention"
 	"headcount/config"
+	"headcount/internal/resource"
 	"headcount/pgsink"
 )
 
@@ -26,6 +28,11 @@ func checkNode(ctx context.Context, path, id string, try bool, out, notes io.Wri
 	}
 	if _, err := fmt.Fprintln(out, path, "is valid"); err != nil {
 		return err
+	}
+	if _, fewFiles := limits.Connections(c.HTTP.ConnectionsMax, resource.FilesMax()); try && fewFiles != "" {
+		if _, err := fmt.Fprintln(notes, "warning:", fewFiles); err != nil {
+			return err
+		}
 	}
 	var untried []string
 	for _, part := range []struct {
@@ -51,6 +58,9 @@ func checkNode(ctx context.Context, path, id string, try bool, out, notes io.Wri
 
 func checkFiles(ctx context.Context, path, id string) (*config.Config, error) {
 	c, err := config.Load(path)
+	if err == nil {
+		err = checkBudget(c)
+	}
 	if err == nil {
 		_, err = c.Security.LoadTokens()
 	}

@@ -1,81 +1,111 @@
 package cli
 
 import (
-	"cmp"
+	"context"
+	"fmt"
 	"io/fs"
+	"log/slog"
+	"math"
 	"os"
-	"path"
 	"runtime/debug"
-	"strconv"
-	"strings"
+	"sync/atomic"
+	"time"
 
+	"headcount/api"
+	"headcount/cli/internal/limits"
 	"headcount/config"
 	"headcount/internal/finding"
+	"headcount/internal/resource"
+	"headcount/internal/wait"
 	"headcount/node"
 )
 
-// memoryLimits are the limits that a node may have, in bytes. Zero is none.
-type memoryLimits struct {
-	configured int64 // write.memory_bytes_max
-	hard       int64 // of the control group: above it, the kernel kills the process
-	high       int64 // of the control group: above it, the kernel slows the process down until it misses its heartbeats
+// memoryReadEvery is how soon a node notices that its limit has changed.
+const memoryReadEvery = time.Second
+
+// processMemory divides the memory of the process among the memberships, the heap, requests and connections.
+type processMemory struct {
+	root       fs.FS
+	configured int64                   // write.memory_bytes_max
+	budgetOf   func(limit int64) int64 // for the memberships, with the shards of the file
+	limitsHeap bool                    // GOMEMLIMIT does not
+	latest     atomic.Pointer[limits.Memory]
 }
 
-func readMemoryLimits(c *config.Config) memoryLimits {
-	root := os.DirFS("/")
-	return memoryLimits{c.Write.MemoryBytesMax, cgroupLimit(root, "memory.max"), cgroupLimit(root, "memory.high")}
+// limitMemory gives a node its limit, if it has one. root is the root directory.
+func limitMemory(o *node.Options, root fs.FS, configured int64) *processMemory {
+	m := &processMemory{root: root, configured: configured, budgetOf: o.MemoryBudget, limitsHeap: os.Getenv("GOMEMLIMIT") == ""}
+	m.latest.Store(new(limits.Memory))
+	m.read()
+	o.MemoryLimit, o.MemoryBudgetChanged = m.limit(), m.limitHeap
+	return m
 }
 
-// inForce returns the limit that a node plans with. The setting may override the high limit, but not the hard one: the node
-// would be killed before it refused a write.
-func (l memoryLimits) inForce() int64 { return lowerLimit(cmp.Or(l.configured, l.high), l.hard) }
+// limit returns the one in force, 0 if there is none.
+func (m *processMemory) limit() int64 { return m.latest.Load().InForce() }
 
-func lowerLimit(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
-
-func (l memoryLimits) findings(id string) []finding.Finding {
-	allowed := lowerLimit(l.hard, l.high)
-	if allowed == 0 || l.configured <= allowed {
-		return nil
+// read reads the limits anew, and reports whether the one in force has changed.
+func (m *processMemory) read() (changed bool) {
+	now := limits.ReadMemory(m.root, m.configured)
+	if m.latest.Swap(&now).InForce() == now.InForce() {
+		return false
 	}
-	f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but its container or service allows only %d MiB; it plans with %d MiB",
-		l.configured>>20, allowed>>20, l.inForce()>>20)
-	return []finding.Finding{f.On(id)}
+	m.limitHeap(m.budgetOf(now.InForce()))
+	return true
 }
 
-// limitMemory gives a node its limit, if it has one, and returns what is left beside the memberships, 0 for no limit.
-// The garbage collector does not see the memberships, so it gets a limit of its own. That limit follows the number of
-// shards: each has entries on the heap, and the collector never rests while those exceed its limit.
-func limitMemory(o *node.Options, limit int64) (beside int64) {
-	o.MemoryLimit = limit
-	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		o.MemoryBudgetChanged = func(budget int64) { debug.SetMemoryLimit(max((limit-withHeadroom(budget))*3/4, 64<<20)) }
-		o.MemoryBudgetChanged(o.MemoryBudget(limit))
+// limitHeap gives the garbage collector a limit of its own, because it does not see the memberships. That limit follows
+// the number of shards: each has entries on the heap, and the collector never rests while those exceed its limit.
+func (m *processMemory) limitHeap(budget int64) {
+	switch limit := m.limit(); {
+	case !m.limitsHeap:
+	case limit == 0:
+		debug.SetMemoryLimit(math.MaxInt64)
+	default:
+		debug.SetMemoryLimit(max((limit-withHeadroom(budget))*3/4, 64<<20))
 	}
-	return limit - withHeadroom(o.MemoryBudget(limit))
 }
 
 // withHeadroom returns the memory of which a budget is two thirds.
 func withHeadroom(budget int64) int64 { return (3*budget + 1) / 2 }
 
-// cgroupLimit returns the lowest limit of one kind, memory.max or memory.high, of this process's control group and those
-// above it; 0 if there is none. Version 1 of control groups has only the first, under another name.
-func cgroupLimit(root fs.FS, kind string) (lowest int64) {
-	const none = 1 << 60                               // version 1 writes a number above this
-	groups, _ := fs.ReadFile(root, "proc/self/cgroup") // other systems have none
-	for line := range strings.Lines(string(groups)) {
-		mount, file := "sys/fs/cgroup", kind
-		group, found := strings.CutPrefix(line, "0::")
-		if !found && kind == "memory.max" {
-			mount, file = "sys/fs/cgroup/memory", "memory.limit_in_bytes"
-			_, group, found = strings.Cut(line, ":memory:")
-		}
-		for dir := path.Join(mount, strings.TrimSpace(group)); found && strings.HasPrefix(dir, mount); dir = path.Dir(dir) {
-			text, _ := fs.ReadFile(root, path.Join(dir, file)) // a container sees its own group at the top
-			limit, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
-			if err == nil && limit > 0 && limit < none {
-				lowest = lowerLimit(lowest, limit)
-			}
-		}
+// bulkBytes returns [api.Options.BulkMemoryBytes]: a quarter of what is left beside the memberships.
+func (m *processMemory) bulkBytes() int64 {
+	limit := m.limit()
+	return (limit - withHeadroom(m.budgetOf(limit))) / 4
+}
+
+// freeBytes returns what further connections may take. A tenth of the limit is left for all else to grow.
+func (m *processMemory) freeBytes() int64 {
+	if limit := m.limit(); limit > 0 {
+		return limit - limit/10 - resource.ProcessMemory()
 	}
-	return lowest
+	return math.MaxInt64
+}
+
+// follow tells the node and its server how much memory there is, until ctx ends. A container may be resized while it runs.
+func (m *processMemory) follow(ctx context.Context, n *node.Node, server *api.Server, logger *slog.Logger) {
+	server.SetFreeMemory(m.freeBytes())
+	wait.Every(ctx, memoryReadEvery, func() {
+		if m.read() {
+			logger.Info("the memory limit has changed", "bytes", m.limit())
+			n.SetMemoryLimit(m.limit())
+			server.SetBulkMemory(m.bulkBytes())
+		}
+		server.SetFreeMemory(m.freeBytes())
+	})
+}
+
+func (m *processMemory) findings(id string) []finding.Finding {
+	return m.latest.Load().Findings(id, resource.ProcessMemory())
+}
+
+// checkBudget refuses a write.memory_bytes_max with which a node would take no memberships to speak of.
+func checkBudget(c *config.Config) error {
+	const budgetMin = 1 << 20
+	o := node.Options{Shards: c.Cluster.Shards, QueueBytesMax: c.Write.QueueBytesMax, OutboxMemoryBytes: c.Postgres.OutboxMemoryBytes}
+	if limit := c.Write.MemoryBytesMax; limit > 0 && o.MemoryBudget(limit) < budgetMin {
+		return fmt.Errorf("write.memory_bytes_max is %d bytes, which leaves no memory for memberships: give it with a unit, such as 2GiB", limit)
+	}
+	return nil
 }

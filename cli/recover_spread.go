@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
 
 	"headcount/backup"
 	"headcount/node"
@@ -15,7 +16,7 @@ func (n offlineNode) restoreShare(ctx context.Context, path string) error {
 	if err := node.BeginShare(n.options); err != nil {
 		return err
 	}
-	limitMemory(&n.options, readMemoryLimits(n.file).inForce())
+	limitMemory(&n.options, os.DirFS("/"), n.file.Write.MemoryBytesMax)
 	zones := make(map[string]string)
 	for _, listed := range n.file.Nodes {
 		zones[listed.ID] = listed.Zone

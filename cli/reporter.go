@@ -22,7 +22,7 @@ type reporter struct {
 	sink    *pgsink.Sink // nil: users are not copied
 	hooks   *webhook.Set // nil without a sink
 	files   *files
-	memory  memoryLimits
+	memory  *processMemory
 	backups *scheduledBackups
 	panics  *panics
 	opened  *atomic.Pointer[node.Node] // for notices, which the node calls while it opens
@@ -39,7 +39,7 @@ func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
 	id := r.files.self.ID
-	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.memory.findings(id), r.panics.findings(id), r.rejections(), r.feedFindings())
+	n.Findings = slices.Concat(n.Findings, r.backups.findings(r.files), r.memory.findings(id), r.panics.findings(id), r.rejections(), r.overload(), r.feedFindings())
 	r.addPostgresFindings(&n)
 	if r.hooks != nil {
 		n.Webhooks = r.hooks.Status()
@@ -105,6 +105,16 @@ func (r reporter) rejections() []finding.Finding {
 	}
 	f := finding.New(finding.RecordsRejected, "%d of the %d records of the last minutes were rejected, mostly with the cause %s", rejected, read, cause)
 	return []finding.Finding{f.On(r.files.self.ID)}
+}
+
+// overloadEndsAfter is longer than a refused sender takes to be refused again.
+const overloadEndsAfter = 10 * time.Second
+
+func (r reporter) overload() []finding.Finding {
+	if server := r.panics.server.Load(); server == nil || time.Since(server.LastOverload()) > overloadEndsAfter {
+		return nil
+	}
+	return []finding.Finding{finding.New(finding.WritesSlow, "bulk requests get 503, because more arrive than it can write").On(r.files.self.ID)}
 }
 
 // panics reports the requests that have met a bug.

@@ -18,9 +18,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/api"
+	"headcount/cli/internal/limits"
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/pg/webhook"
+	"headcount/internal/resource"
 	"headcount/internal/wait"
 	"headcount/node"
 	"headcount/secure"
@@ -101,6 +103,15 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	if len(c.Retired) > 0 {
 		logger.Warn("the configuration has keys that no longer do anything: they can be removed", "keys", strings.Join(c.Retired, ", "))
 	}
+	if err := checkBudget(c); err != nil {
+		logger.Warn(err.Error())
+	}
+	connectionsMax, fewFiles := limits.Connections(c.HTTP.ConnectionsMax, resource.FilesMax())
+	if connectionsMax < c.HTTP.ConnectionsMax/2 {
+		logger.Warn(fewFiles)
+	} else if fewFiles != "" {
+		logger.Info(fewFiles)
+	}
 	web, err := net.Listen("tcp", self.Bind(self.HTTP))
 	if err != nil {
 		return fmt.Errorf("the HTTP port: %w", err)
@@ -134,14 +145,14 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	}, logger)
 	ports.Update(first.tls)
 	options := nodeOptions(c, self, join, ports.Peers(peer), gossip, sink, logger)
-	state := reporter{sink: sink, files: f, memory: readMemoryLimits(c), backups: new(scheduledBackups), panics: new(panics), opened: &opened}
+	memory := limitMemory(&options, os.DirFS("/"), c.Write.MemoryBytesMax)
+	state := reporter{sink: sink, files: f, memory: memory, backups: new(scheduledBackups), panics: new(panics), opened: &opened}
 	if sink != nil {
 		state.hooks = webhook.New(sink.Feed(), f.webhooks, logger)
 		options.SendWebhooks = state.hooks.Send
 		options.Connections = connections
 	}
 	options.Secure, options.Notices = ports.Dialled, state.notices
-	spare := limitMemory(&options, state.memory.inForce())
 	n, err := node.Open(options)
 	if err != nil {
 		return err
@@ -151,9 +162,10 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	defer func() { err = errors.Join(err, n.Close()) }()
 
 	server := api.New(n, state, api.Options{
-		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax, BulkMemoryBytes: spare / 4,
+		BodyBytesMax: c.HTTP.BodyBytesMax, BulkBodyBytesMax: c.HTTP.BulkBodyBytesMax,
+		BulkMemoryBytes: memory.bulkBytes(), QueueBytesMax: c.Write.QueueBytesMax,
 		ReadTimeout: c.HTTP.ReadTimeout, WriteTimeout: c.HTTP.WriteTimeout, IdleTimeout: c.HTTP.IdleTimeout,
-		ConnectionsMax: c.HTTP.ConnectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
+		ConnectionsMax: connectionsMax, ConnectionsPerIPMax: c.HTTP.ConnectionsPerIPMax,
 		DefaultLifetime: c.Write.DefaultLifetime, LifetimeMax: c.Write.LifetimeMax,
 		OrderWindow: c.Write.OrderWindow, Now: n.Now, Logger: logger,
 	})
@@ -165,6 +177,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	following.Go(func() { state.backups.run(ctx, n, f, logger) })
+	following.Go(func() { memory.follow(ctx, n, server, logger) })
 	if sink != nil {
 		following.Go(func() { sink.WatchLosses(ctx) })
 		following.Go(func() { state.hooks.WatchLag(ctx) })
