@@ -78,19 +78,7 @@ func (c *Connection) Ready() error {
 
 // post writes memberships.
 func (c *Connection) post(batch []Membership) error {
-	c.body = c.body[:0]
-	end := []byte("}\n")
-	if c.Load.Ordered {
-		end = fmt.Appendf(nil, `,"at":%d}`+"\n", time.Now().UnixMilli())
-	}
-	for _, m := range batch {
-		c.body = c.Load.AppendID(append(c.body, `{"ID":"`...), m)
-		c.body = c.Load.AppendTitle(append(c.body, `","segment":"`...), m)
-		if c.body = append(c.body, '"'); !c.Load.DefaultLifetime {
-			c.body = strconv.AppendInt(append(c.body, `,"expiredSegment":`...), m.Expiry, 10)
-		}
-		c.body = append(c.body, end...)
-	}
+	c.body = c.Load.appendLines(c.body[:0], batch)
 	c.add.SetBodyRaw(c.body)
 	return c.do(&c.add)
 }
@@ -100,7 +88,12 @@ func (c *Connection) Write(batch []Membership, due time.Time, t *Tally) (o Outco
 	if err := c.post(batch); err != nil {
 		return t.Failed(err), ErrorPause
 	}
-	if o = t.replied(&c.Reply, time.Since(due), len(batch), c.Load.Bulk > 0); o == Acknowledged {
+	return c.count(len(batch), due, t)
+}
+
+// count counts the reply to a write of so many records, and says how long to pause then.
+func (c *Connection) count(records int, due time.Time, t *Tally) (o Outcome, pause time.Duration) {
+	if o = t.replied(&c.Reply, time.Since(due), records, c.Load.Bulk > 0); o == Acknowledged {
 		return o, 0
 	}
 	seconds, _ := strconv.Atoi(string(c.Reply.Header.Peek("Retry-After"))) // most have none

@@ -66,6 +66,23 @@ func (w *Workload) AppendTitle(to []byte, m Membership) []byte {
 	return strconv.AppendUint(append(append(to, w.Prefix...), 's'), uint64(m.Segment), 10)
 }
 
+// appendLines appends memberships as NDJSON.
+func (w *Workload) appendLines(to []byte, batch []Membership) []byte {
+	end := []byte("}\n")
+	if w.Ordered {
+		end = fmt.Appendf(nil, `,"at":%d}`+"\n", time.Now().UnixMilli())
+	}
+	for _, m := range batch {
+		to = w.AppendID(append(to, `{"ID":"`...), m)
+		to = w.AppendTitle(append(to, `","segment":"`...), m)
+		if to = append(to, '"'); !w.DefaultLifetime {
+			to = strconv.AppendInt(append(to, `,"expiredSegment":`...), m.Expiry, 10)
+		}
+		to = append(to, end...)
+	}
+	return to
+}
+
 // CheckSegments checks that a reply lists exactly the segments of a user of a skewed population, whose titles are an s
 // and a number. The mark is what comes before each number. Decoding the reply instead would take about as much processor
 // time as the lookup, and on the same processors.
