@@ -38,6 +38,7 @@ func (c *chaos) kinds(wanted string) []chaosKind {
 		{name: "broken minority", begin: c.breakMinority, alone: true},
 		{name: "late writes", begin: c.lateWrites, alone: true},
 		{name: "lost node", begin: c.loseOne, alone: true},
+		{name: "overload", begin: c.overloadOne, alone: true},
 		{name: "starved node", begin: c.starveOne, alone: true},
 	}
 	if err := limp.CanSlowSyncs(); err != nil {

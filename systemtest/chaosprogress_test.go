@@ -10,6 +10,7 @@ import (
 
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
+	"headcount/systemtest/internal/workload"
 )
 
 // chaosShardsMax is as many shards as two processors carry with ease. Shards never merge.
@@ -110,6 +111,23 @@ func (c *chaos) loseOne() func() {
 	harness.WaitPlaced(c.T, healthy, c.shardsWanted())
 	replaceAfter("10m")
 	return c.restart(lost)
+}
+
+// overloadOne wants all nodes to work while one gets far more bulk requests than the cluster can write.
+func (c *chaos) overloadOne() func() {
+	c.settle()
+	flooded := c.pick(1)
+	flood := workload.StartFlood(c.T, flooded[0])
+	flood.AwaitRefusal(c.T)
+	c.wantProgress(c.members(), nil)
+	return func() {
+		outcomes := flood.Stop()
+		c.T.Logf("the bulk requests to %s: %v", flooded[0].ID, outcomes)
+		if outcomes["200"] == 0 || outcomes["504"] > (outcomes["200"]+outcomes["503"])/100 {
+			c.T.Errorf("under overload, the bulk requests got %v", outcomes)
+		}
+		c.done(flooded)
+	}
 }
 
 func (c *chaos) wantProgress(healthy []*harness.Node, down []int) {

@@ -3,33 +3,24 @@ package systemtest
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"headcount/internal/errcode"
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
 	"headcount/systemtest/internal/disk"
 	"headcount/systemtest/internal/harness"
-	"headcount/systemtest/internal/netns"
 )
 
 // Another program fills the disk of n2 until a tenth is left, and then until the node ends.
 func TestADiskRunsLow(t *testing.T) {
 	harness.ParallelLight(t)
-	inside, err := harness.InNamespaces(t)
-	if err != nil {
-		testenv.Unavailable(t, err)
-	} else if !inside {
+	if !enterNamespaces(t) {
 		return
-	}
-	if _, err := netns.New(t); err != nil { // for its loopback device
-		t.Fatal(err)
 	}
 	d, err := disk.New(t, filepath.Join(t.TempDir(), "disk"))
 	if err != nil {
@@ -43,26 +34,15 @@ func TestADiskRunsLow(t *testing.T) {
 		t.Fatalf("with an empty disk: %v, %v", list, err)
 	}
 
-	ballast := harness.AppendTo(t, filepath.Join(d.Dir, "other"))
-	defer ballast.Close()
-	leave := func(bytes int64) {
-		var fs unix.Statfs_t
-		if err := unix.Statfs(d.Dir, &fs); err != nil {
-			t.Fatal(err)
-		}
-		if err := unix.Fallocate(int(ballast.Fd()), 0, 0, int64(fs.Bavail)*fs.Bsize-bytes); err != nil {
-			t.Fatal(err)
-		}
-	}
-	leave(200 << 20)
+	freeOther := leave(t, d, 200<<20)
 	c.AwaitFinding(finding.DiskLow, "n2")
-	if err := os.Truncate(ballast.Name(), 0); err != nil {
+	if err := freeOther(); err != nil {
 		t.Fatal(err)
 	}
 	c.AwaitNoFinding(finding.DiskLow)
 
 	// What is left has no room for another segment of the log, but for all smaller writes.
-	leave(12 << 20)
+	freeOther = leave(t, d, 12<<20)
 	c.AwaitFindings(harness.FindingWithin, "a full disk", func(list []finding.Finding) bool { return strings.Contains(fmt.Sprint(list), "its disk is full") })
 	n := c.Nodes[1]
 	wantEnd := func() {
@@ -80,7 +60,7 @@ func TestADiskRunsLow(t *testing.T) {
 			return nil
 		}
 		got, err := harness.Send(t.Context(), harness.Request{Method: "POST", URL: c.Nodes[0].Base + "/users", ContentType: "application/x-ndjson", Body: []byte(body.String())})
-		if got.Status == 400 {
+		if got.Status == 400 || strings.Contains(string(got.Body), errcode.DiskFull) { // the two others are a majority with room
 			t.Fatal(got)
 		}
 		return fmt.Errorf("it runs, and a write gets %v, %v", got.Status, err)
@@ -102,7 +82,7 @@ func TestADiskRunsLow(t *testing.T) {
 		return nil
 	})
 	wantEnd()
-	if err := errors.Join(free(), os.Truncate(ballast.Name(), 0)); err != nil {
+	if err := errors.Join(free(), freeOther()); err != nil {
 		t.Fatal(err)
 	}
 	c.Start(n)
@@ -111,4 +91,13 @@ func TestADiskRunsLow(t *testing.T) {
 	if damaged, _ := filepath.Glob(filepath.Join(n.Data, "*", "damaged-*")); damaged != nil {
 		t.Errorf("a full disk was taken for damage: %v", damaged)
 	}
+}
+
+func leave(t *testing.T, d *disk.Disk, bytes int64) (free func() error) {
+	t.Helper()
+	free, err := d.Leave(bytes)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return free
 }

@@ -32,7 +32,8 @@
 //	the console    console*
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies
-//	disks          damage, disklow, powerloss, snapshot*, files*, copied_directory, clustersetback, purge
+//	disks          damage, disklow, diskfull, powerloss, snapshot*, files*, copied_directory, clustersetback, purge
+//	overload       overload
 //	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*

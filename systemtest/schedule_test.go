@@ -59,6 +59,11 @@ var gateTests = harness.Suite{
 	TestMatrix,
 	TestSplitsMovesAndKills,
 
+	// Overload, and resources that run out.
+	TestBulkOverload,
+	TestClientsLeaveFilesToTheNode,
+	TestAnOutageFillsTheDisks,
+
 	// The copy in PostgreSQL, the feed and webhooks.
 	TestPostgresSetBack,
 	TestResyncAfterARestore,

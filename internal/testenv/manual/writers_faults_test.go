@@ -1,7 +1,9 @@
 package manual
 
 import (
+	"context"
 	"fmt"
+	"net/http"
 	"strings"
 	"sync"
 	"syscall"
@@ -101,6 +103,70 @@ func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[s
 			t.Fatalf("%s is a member: %v, and was not reported", user.ID, isMember)
 		case outcome == "not-applied" && isMember && !wasRemoved:
 			t.Fatalf("%s is a member, although the addition was reported as not applied", user.ID)
+		}
+	}
+}
+
+// The writers share one node with far more bulk requests than it can write. They are refused, and never left in doubt.
+func TestWritersSlowDownUnderOverload(t *testing.T) {
+	testenv.Long(t, "each refusal takes five seconds")
+	cluster, _ := startCluster(t, local.Options{})
+	programs, url := writerPrograms(t), cluster.URLs()[0]
+	headcount, err := client.New(client.Options{RetriesMax: 20}, url)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+
+	ctx, stop := context.WithCancel(t.Context())
+	var flooding sync.WaitGroup
+	defer flooding.Wait()
+	defer stop()
+	flood, refused := "["+numbered(1, 100_000, `{"ID":"u#","segment":"flood"},`)+`{"ID":"u","segment":"flood"}]`, make(chan struct{})
+	noteRefusal := sync.OnceFunc(func() { close(refused) })
+	for range 300 {
+		flooding.Go(func() {
+			for ctx.Err() == nil {
+				reply, err := http.Post(url+"/users", "application/json", strings.NewReader(flood))
+				if err != nil {
+					t.Error(err)
+					noteRefusal()
+					return
+				}
+				if reply.Body.Close(); reply.StatusCode != http.StatusOK {
+					noteRefusal()
+					time.Sleep(time.Second)
+				}
+			}
+		})
+	}
+	<-refused
+
+	const users = 5000
+	var script strings.Builder
+	for i := range users {
+		if i%10 != 0 {
+			fmt.Fprintf(&script, "add @%d s\n", i)
+		}
+	}
+	var writing sync.WaitGroup
+	defer writing.Wait()
+	for _, p := range programs {
+		for kind, retryFor := range map[string]float64{"patient": 600, "hasty": 1} {
+			writing.Go(func() {
+				t.Run(p.name+"-"+kind, func(t *testing.T) {
+					reported := map[string]string{} // the outcome, by user
+					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, RetryFor: retryFor}, script.String())) {
+						words := strings.Fields(line)
+						if words[1] != "not-applied" || kind == "patient" {
+							t.Fatal(line)
+						}
+						reported[strings.Replace(words[0], "@", t.Name(), 1)] = words[1]
+					}
+					t.Logf("%d users are reported", len(reported))
+					wantUsers(t, headcount, users, reported)
+				})
+			})
 		}
 	}
 }

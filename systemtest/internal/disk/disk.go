@@ -68,6 +68,19 @@ func (d *Disk) LosePower(end func()) error {
 	return errors.Join(err, dir.Close(), unix.Unmount(d.Dir, 0), d.mount())
 }
 
+// Leave has another file take all of the disk but so many bytes, until the returned function is called.
+func (d *Disk) Leave(bytes int64) (free func() error, err error) {
+	ballast, err := os.CreateTemp(d.Dir, "other")
+	if err != nil {
+		return nil, err
+	}
+	var fs unix.Statfs_t
+	if err = unix.Statfs(d.Dir, &fs); err == nil {
+		err = unix.Fallocate(int(ballast.Fd()), 0, 0, int64(fs.Bavail)*fs.Bsize-bytes)
+	}
+	return func() error { return os.Remove(ballast.Name()) }, errors.Join(err, ballast.Close())
+}
+
 // Fill leaves no room, until the returned function is called.
 func (d *Disk) Fill() (free func() error, err error) {
 	ballast, err := os.Create(filepath.Join(d.Dir, "ballast"))
