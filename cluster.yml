@@ -119,7 +119,9 @@ http:
   stop_delay: 3s
 
   # The maximum number of client connections, in total and from one IP address. Further
-  # connections are refused. Behind a load balancer, all clients have the same address.
+  # connections are refused. Behind a load balancer, all clients have the same address. A
+  # node admits fewer if it lacks files or memory (docs/OPERATIONS.md, "Open files and
+  # connections").
   connections_max: 20000
   connections_per_ip_max: 20000
 
@@ -172,7 +174,8 @@ write:
   timeout: 5s
 
   # The maximum size of the writes that wait on a node to be sent to one shard's leader.
-  # Further writes are refused with 503 and Retry-After.
+  # Bulk requests take turns to use half of it. Any other write that finds it full is refused
+  # with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
   # The memory available to a node. Memberships may take half of it, or less if it is small or

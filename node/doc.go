@@ -23,6 +23,7 @@
 //	read        all reads and backups, with a file for each question
 //	audiences   saving audiences, and the passes that count them
 //	capacity    the memory of all nodes: refusing writes, room for moves, asking for splits
+//	diskroom    the disks of all nodes: refusing writes, and freeing this node's
 //	checks      comparing the cluster with its copy in PostgreSQL
 //	uploads     the leases of uploads, and their end
 //	replace     emptying and replacing a segment in all shards, and removing drafts
