@@ -174,7 +174,7 @@ write:
   timeout: 5s
 
   # The maximum size of the writes that wait on a node to be sent to one shard's leader.
-  # Bulk requests take turns to use half of it. Any other write that finds it full is refused
+  # Bulk requests take turns to use a part of it. Any other write that finds it full is refused
   # with 503 and Retry-After.
   queue_bytes_max: 8MiB
 

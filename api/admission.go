@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"math"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -17,8 +18,8 @@ import (
 // Work is refused before it begins, by the resource that it will use. A bulk request passes two stages:
 //
 //  1. It takes a slot, for the memory that reading its body needs.
-//  2. Each of its chunks takes room in the node's write queue. Only the first chunk can be refused, and the chunks of
-//     requests that have begun go before it.
+//  2. Each of its chunks takes room in the node's write queue. The chunks of requests that have begun go first, so
+//     overload refuses only a first chunk.
 //
 // So however many requests arrive, only as many run as keep the queue full, and a slow sender holds no room in it.
 // docs/FAULTS.md lists all bounded resources.
@@ -50,28 +51,53 @@ const (
 	// slotWaitMax is the part of waitMax that a bulk request may spend on its slot. Without a rest for the queue, each
 	// body would get its slot at the last moment, be read and inflated, and then be refused.
 	slotWaitMax = 3 * time.Second
+	// laterChunkWaitMax is reached only if the cluster hardly writes at all.
+	laterChunkWaitMax = 2 * waitMax
 )
 
 // errOverloaded asks for a pause that is as long as the line of waiting requests is at least, so that the node stays busy.
 var errOverloaded = &node.NotApplied{Reason: "more bulk requests arrive than this node can write, and this one has not begun: repeat it", RetryAfter: slotWaitMax}
 
+var errStalled = &node.NotApplied{Reason: "the write queue has had no room for ten seconds", RetryAfter: time.Second}
+
 // admission is the resources that requests wait for.
 type admission struct {
-	large, small, held *room.Room // slots of bulk requests
+	large, small       bodyClass
+	held               *room.Room // slots of bodies that are held, in place of those of their class
 	questions, lookups *room.Room // slots of reads
-	queue              *room.Room // bytes of the chunks that the service has
 
 	refusedAt atomic.Pointer[time.Time] // the latest bulk request
 }
 
-func (a *admission) init(o Options) {
-	a.large, a.small, a.held, a.questions, a.lookups = room.New(0), room.New(0), room.New(0), room.New(0), room.New(0)
-	a.queue = room.New(o.bulkQueueBytes())
+// bodyClass is the bulk requests of one size.
+type bodyClass struct {
+	slots      *room.Room
+	queue      *room.Room // bytes of the chunks that the service has
+	queueBytes int        // its size
+	readers    sync.Pool  // of *bulk.Reader, which keeps the memory of its largest body
 }
 
-// bulkQueueBytes leaves half of the queue to single writes and erasures. It does not grow with the number of shards,
+// init leaves a quarter of the queue to single writes and erasures. The parts do not grow with the number of shards,
 // because all records of a chunk may belong to one.
-func (o *Options) bulkQueueBytes() int { return cmp.Or(o.QueueBytesMax, math.MaxInt) / 2 }
+func (a *admission) init(o Options) {
+	queueBytes := cmp.Or(o.QueueBytesMax, math.MaxInt)
+	a.large.init(queueBytes / 2)
+	a.small.init(queueBytes / 4)
+	a.held, a.questions, a.lookups = room.New(0), room.New(0), room.New(0)
+}
+
+func (c *bodyClass) init(queueBytes int) {
+	c.slots, c.queue, c.queueBytes = room.New(0), room.New(queueBytes), queueBytes
+	c.readers.New = func() any { return new(bulk.Reader) }
+}
+
+// classOf returns the class of a body of so many bytes, or of -1 if its length is not known.
+func (a *admission) classOf(declared int) *bodyClass {
+	if 0 <= declared && declared <= smallBodyBytes {
+		return &a.small
+	}
+	return &a.large
+}
 
 // SetBulkMemory changes [Options.BulkMemoryBytes]. Requests in progress keep their slots.
 func (s *Server) SetBulkMemory(bytes int64) {
@@ -82,8 +108,8 @@ func (s *Server) SetBulkMemory(bytes int64) {
 		slots.Resize(most)
 	}
 	a := &s.admission
-	fit(a.large, largeBodiesMax, decode.WindowBytesMax+decode.ChunkBytesMax)
-	fit(a.small, smallBodiesMax, smallBodyMemory)
+	fit(a.large.slots, largeBodiesMax, decode.WindowBytesMax+decode.ChunkBytesMax)
+	fit(a.small.slots, smallBodiesMax, smallBodyMemory)
 	fit(a.held, heldBodiesMax, 3*s.options.BulkBodyBytesMax)
 	fit(a.questions, questionsMax, 2*questionBytesMax)
 	fit(a.lookups, lookupsMax, 2*lookupReplyBytesMax)
@@ -104,7 +130,7 @@ func (s *Server) LastOverload() time.Time {
 
 // bulkWaiting counts the bulk requests that wait for a slot or for the queue.
 func (a *admission) bulkWaiting() (requests int) {
-	for _, r := range [...]*room.Room{a.large, a.small, a.held, a.queue} {
+	for _, r := range [...]*room.Room{a.large.slots, a.large.queue, a.small.slots, a.small.queue, a.held} {
 		requests += r.Use().Waiting
 	}
 	return requests
@@ -112,6 +138,7 @@ func (a *admission) bulkWaiting() (requests int) {
 
 // turn is how far a bulk request has come through admission.
 type turn struct {
+	class  *bodyClass
 	slot   *room.Room    // of which it has one, until it ends; nil: none
 	waited time.Duration // for that slot
 	begun  bool          // the service has had one of its chunks
@@ -134,20 +161,16 @@ func (x *exchange) takeSlot(slots *room.Room) bool {
 	return true
 }
 
-// takeQueue waits for room for a chunk, and returns how much it has taken. A chunk that is so small that one for each
-// slot fits beside the others takes none.
+// takeQueue waits for room for a chunk, and returns how much it has taken.
 func (x *exchange) takeQueue(chunk []fsm.Record) (taken int, err error) {
-	a := &x.server.admission
 	for i := range chunk {
 		taken += bulk.QueuedBytes(&chunk[i])
 	}
-	switch {
-	case taken <= x.server.options.bulkQueueBytes()/(2*(largeBodiesMax+smallBodiesMax)):
-		taken = 0
-	case x.turn.begun:
-		a.queue.TakeAgain(taken)
-	case !a.queue.Take(taken, waitMax-x.turn.waited):
-		a.refusedAt.Store(new(time.Now()))
+	switch queue := x.turn.class.queue; {
+	case x.turn.begun && !queue.TakeAgain(taken, laterChunkWaitMax):
+		return 0, errStalled
+	case !x.turn.begun && !queue.Take(taken, waitMax-x.turn.waited):
+		x.server.admission.refusedAt.Store(new(time.Now()))
 		return 0, errOverloaded
 	}
 	x.turn.begun = true

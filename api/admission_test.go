@@ -30,7 +30,7 @@ func fill(rooms ...*room.Room) {
 
 func (s *Server) bulkSlotsTaken() int {
 	a := &s.admission
-	return a.large.Use().Taken + a.small.Use().Taken + a.held.Use().Taken
+	return a.large.slots.Use().Taken + a.small.slots.Use().Taken + a.held.Use().Taken
 }
 
 // slowTown writes one chunk after the other at a fixed rate, and notes how much has waited for that.
@@ -68,6 +68,12 @@ func (t *slowTown) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node
 func TestOverloadRefusesOnlyRequestsThatHaveNotBegun(t *testing.T) {
 	const records, queueBytes, lasts = 2000, 64 << 10, 30 * time.Second
 	plain := strings.Join(many(records, "u"), "\n")
+	const viewSegments = 100
+	view := `{"ID":"ann","segments":["s0"`
+	for i := 1; i < viewSegments; i++ {
+		view += fmt.Sprintf(`,"s%d"`, i)
+	}
+	view += "]}"
 	for name, c := range map[string]struct{ uri, encoding, body string }{
 		"plain":      {"/users", "", plain},
 		"strict":     {"/users?strict=true", "", plain},
@@ -103,13 +109,13 @@ func TestOverloadRefusesOnlyRequestsThatHaveNotBegun(t *testing.T) {
 					})
 				}
 				for ; time.Since(began) < lasts; time.Sleep(time.Second) {
-					if status, took := post("/users", "", `{"ID":"ann","segment":"a"}`); status != 200 || took > time.Second/10 {
+					if status, took := post("/users", "", view); status != 200 || took > time.Second/10 {
 						t.Errorf("a page view gets %d after %v", status, took)
 					}
 					views++
 				}
 				sending.Wait()
-				if want := int(done.Load())*records + views; town.written != want || town.mostQueued > queueBytes*3/4 {
+				if want := int(done.Load())*records + views*viewSegments; town.written != want || town.mostQueued > queueBytes*3/4 {
 					t.Errorf("%d records were written, of which %d in successful requests; up to %d bytes were queued", town.written, want, town.mostQueued)
 				}
 				if float64(town.written) < slowTownRate*lasts.Seconds() || refused.Load() == 0 || server.LastOverload().IsZero() {
@@ -142,7 +148,7 @@ func TestABulkRequestWaitsForMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		town := newTown()
 		server := New(town, town, Options{BulkMemoryBytes: 1, Now: town.clock}.withDefaults())
-		fill(server.admission.large)
+		fill(server.admission.large.slots)
 		time.AfterFunc(time.Second, func() { server.SetBulkMemory(0) })
 		ctx, began := prepared("POST", "/users", "application/x-ndjson", strings.Join(many(1000, "u"), "\n")), time.Now()
 		if server.serve(ctx); ctx.Response.StatusCode() != 200 || time.Since(began) != time.Second {

@@ -133,7 +133,7 @@ func TestQuestionsAreReads(t *testing.T) {
 	town := newTown()
 	town.age, town.timeErr = 5*time.Second, &node.NotApplied{Reason: "the clock is off"}
 	s := serve(t, town, Options{})
-	fill(s.admission.large, s.admission.small, s.admission.held)
+	fill(s.admission.large.slots, s.admission.small.slots, s.admission.held)
 	for path, body := range questions {
 		if got := s.do(t, "POST", path, body); got.status != 200 || got.header.Get(headerAge) != "5" {
 			t.Errorf("%s, while no write is taken: %v", path, got)

@@ -13,18 +13,16 @@ import (
 // postMany writes the records of a bulk body, whose beginning is in x.text.
 func (x *exchange) postMany(newFramer func() decode.Framer) {
 	s := x.server
-	slots, readers := s.admission.large, &s.largeReaders
-	if declared := x.body.Declared(); 0 <= declared && declared <= smallBodyBytes {
-		slots, readers = s.admission.small, &s.smallReaders
-	}
-	if x.turn.slot == nil && !x.takeSlot(slots) { // a body that is held has its slot already
+	class := s.admission.classOf(x.body.Declared())
+	x.turn.class = class
+	if x.turn.slot == nil && !x.takeSlot(class.slots) { // a body that is held has its slot already
 		return
 	}
 	x.body.Again = x.text
-	b := readers.Get().(*bulk.Reader)
+	b := class.readers.Get().(*bulk.Reader)
 	request := bulk.Request{
 		Body: &x.body, Declared: x.body.Declared(), NewFramer: newFramer, Who: x.who, Strict: x.asked.Strict, Expiries: x.expiries,
-		Order: s.order(x.asked.OrderBy), Upload: x.asked.Upload, QueueBytes: s.options.bulkQueueBytes(),
+		Order: s.order(x.asked.OrderBy), Upload: x.asked.Upload, QueueBytes: class.queueBytes,
 		// Committing the chunk before took time that the client is not to blame
 		// for. Without a connection there is no deadline, and nothing to set.
 		BeforeChunk: func() { _ = x.ctx.SetReadDeadline(time.Now().Add(s.options.ReadTimeout)) },
@@ -60,14 +58,14 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 		x.subject, x.details = strings.Join(titles, ","), append(x.details, "deleted", deleted, "absent", absent)
 		x.auditAs("remove", x.ctx.Response.StatusCode())
 	}
-	readers.Put(b) // only one that did not panic is used again
+	class.readers.Put(b) // only one that did not panic is used again
 }
 
 // WriteAll writes a chunk of a bulk request once the queue has room, unless it is too late for that.
 func (x *exchange) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error) {
 	defer x.server.written.All(statuses)
 	taken, err := x.takeQueue(records)
-	defer x.server.admission.queue.Release(taken)
+	defer x.turn.class.queue.Release(taken)
 	if err == nil {
 		err = x.checkTimely()
 	}

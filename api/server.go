@@ -17,7 +17,6 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/fastpath"
-	"headcount/api/internal/bulk"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
@@ -77,8 +76,6 @@ type Server struct {
 	counts    representation.Last
 	exchanges sync.Pool // of *exchange
 
-	largeReaders, smallReaders sync.Pool // of *bulk.Reader, which keeps the memory of its largest body
-
 	policy   atomic.Pointer[Policy]
 	panicked atomic.Pointer[Panic] // the latest
 	retiring atomic.Bool           // replies end their connections
@@ -90,8 +87,6 @@ func New(service Service, reporter Reporter, options Options) *Server {
 	s.logger, s.rejected = options.Logger, rejected.New(options.Logger)
 	s.SetPolicy(Policy{})
 	s.exchanges.New = func() any { return &exchange{server: s} }
-	s.largeReaders.New = func() any { return new(bulk.Reader) }
-	s.smallReaders.New = s.largeReaders.New
 	s.admission.init(options)
 	s.SetBulkMemory(options.BulkMemoryBytes)
 	s.http = &fasthttp.Server{

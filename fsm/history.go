@@ -59,6 +59,22 @@ func (m *Machine) History() []HistoryPoint {
 	return points
 }
 
+// HistoryBytes estimates what the history takes of a snapshot, in which each point has its titles.
+func (m *Machine) HistoryBytes() int64 {
+	const besideTitle = 4 // its length and its count
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	history := m.mu.state.history
+	if len(history) == 0 {
+		return 0
+	}
+	bytes := 0
+	for _, title := range history[len(history)-1].Titles {
+		bytes += len(title) + besideTitle
+	}
+	return int64(len(history)) * int64(bytes)
+}
+
 // HistoryCount is what one segment counted at one tick.
 type HistoryCount struct {
 	At        int64 // Unix seconds: the scheduled instant

@@ -73,6 +73,8 @@ type Options struct {
 	ClaimOf func(node string) (claim uint64, asked time.Time, heard bool)
 	// Upgraded reports whether no node of version 8 or earlier can come back, so that snapshots are cheap; nil: one can.
 	Upgraded func() bool
+	// KeptFree returns how many bytes of the disk a snapshot must leave to the logs; nil: none.
+	KeptFree func() int64
 }
 
 // Group is this node's replica of one Raft group.

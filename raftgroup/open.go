@@ -87,7 +87,7 @@ func (g *Group) openFiles(dir string, logger hclog.Logger) (err error) {
 	if g.snapshots, err = openSnapshots(dir, logger); err != nil {
 		return err
 	}
-	g.snapshots.Upgraded = g.options.Upgraded
+	g.snapshots.Upgraded, g.snapshots.KeptFree = g.options.Upgraded, g.options.KeptFree
 	o := logstore.Options{
 		Dir: dir, Kind: logstore.Kind(g.options.LogStore), SegmentBytes: g.options.segmentBytes,
 		Covered: g.snapshots.Covered, Witness: g.options.Witness, Logger: logger, Fatal: g.options.Fatal,

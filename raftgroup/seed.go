@@ -38,7 +38,7 @@ type Draft struct {
 	sink       raft.SnapshotSink
 }
 
-// NewDraft begins a group. Of the options it needs Config, Dir, Name, Upgraded and Logger.
+// NewDraft begins a group. Of the options it needs Config, Dir, Name, Upgraded, KeptFree and Logger.
 func NewDraft(o Options, voters ...string) (d *Draft, err error) {
 	const term = 1
 	d = &Draft{dir: filepath.Join(o.Dir, partial+o.Name), final: filepath.Join(o.Dir, o.Name)}
@@ -55,7 +55,7 @@ func NewDraft(o Options, voters ...string) (d *Draft, err error) {
 	if d.snapshots, err = snapstore.Open(d.dir, raftLogger(o.Logger)); err != nil {
 		return nil, err
 	}
-	d.snapshots.Upgraded = o.Upgraded
+	d.snapshots.Upgraded, d.snapshots.KeptFree = o.Upgraded, o.KeptFree
 	if d.sink, err = d.snapshots.Create(raft.SnapshotVersionMax, 0, term, configurationOf(voters...), 0, new(link.Transport)); err != nil {
 		return nil, errors.Join(err, d.snapshots.Close())
 	}

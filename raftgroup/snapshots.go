@@ -22,9 +22,6 @@ const (
 	// most so many times as much as its log.
 	snapshotWritesMax = 2
 
-	// freedBytesMin is the least gain for which a snapshot is taken early. The log is deleted in files of this size.
-	freedBytesMin = 16 << 20
-
 	// snapshotPutOff begins Raft's error while a change of the configuration is the last entry.
 	snapshotPutOff = "cannot take snapshot now"
 
@@ -56,9 +53,9 @@ func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) 
 // OwesSnapshot reports whether the snapshot that was last required is still missing.
 func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotRequired.Load() }
 
-// FreeDisk deletes the snapshot before the last. It also makes the next one due, if that would be much smaller than the
-// last one and the log together. nextBytes estimates its size.
-func (g *Group) FreeDisk(nextBytes int64) {
+// FreeDisk deletes the snapshot before the last. It also makes the next one due, if that would take gainMin bytes less than
+// the last one and the log together. nextBytes estimates its size.
+func (g *Group) FreeDisk(nextBytes, gainMin int64) {
 	list, err := g.snapshots.List() // newest first
 	if err = errors.Join(err, g.snapshots.RetireOlder()); err != nil {
 		g.logger.Error("the older snapshot is not deleted", "err", err)
@@ -68,7 +65,7 @@ func (g *Group) FreeDisk(nextBytes int64) {
 	if len(list) > 0 {
 		gain += list[0].Size
 	}
-	g.snapshotFrees.Store(gain >= max(nextBytes/2, freedBytesMin))
+	g.snapshotFrees.Store(gain >= gainMin)
 }
 
 // mustSnapshot reports whether the replica is to take a snapshot now. One that is only due waits for its turn, unless

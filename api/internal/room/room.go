@@ -29,7 +29,16 @@ func New(size int) *Room { return &Room{size: size} }
 
 // Take takes an amount for new work. It reports false if that takes longer than patience, and has then taken nothing.
 func (r *Room) Take(amount int, patience time.Duration) bool {
-	place := r.takeOrJoin(&r.fresh, amount)
+	return r.take(&r.fresh, amount, patience)
+}
+
+// TakeAgain is [Room.Take] for work that has begun. It waits only for other such work.
+func (r *Room) TakeAgain(amount int, patience time.Duration) bool {
+	return r.take(&r.begun, amount, patience)
+}
+
+func (r *Room) take(line *list.List, amount int, patience time.Duration) bool {
+	place := r.takeOrJoin(line, amount)
 	if place == nil {
 		return true
 	}
@@ -48,16 +57,9 @@ func (r *Room) Take(amount int, patience time.Duration) bool {
 		return true
 	default:
 	}
-	r.fresh.Remove(place)
+	line.Remove(place)
 	r.grant() // the next one may need less
 	return false
-}
-
-// TakeAgain takes an amount for work that has begun. It waits only for other such work.
-func (r *Room) TakeAgain(amount int) {
-	if place := r.takeOrJoin(&r.begun, amount); place != nil {
-		<-place.Value.(*waiter).granted
-	}
 }
 
 // Release gives back an amount that was taken.

@@ -21,9 +21,11 @@ func TestWorkThatHasBegunGoesFirstAndOtherWorkInOrder(t *testing.T) {
 			begun  bool
 		}{{"large", 10, false}, {"begun", 6, true}, {"small", 1, false}, {"also begun", 6, true}} {
 			go func() {
+				take := r.Take
 				if w.begun {
-					r.TakeAgain(w.amount)
-				} else if !r.Take(w.amount, time.Hour) {
+					take = r.TakeAgain
+				}
+				if !take(w.amount, time.Hour) {
 					t.Errorf("%s was refused", w.name)
 				}
 				order = append(order, w.name)
@@ -81,9 +83,11 @@ func TestRandomUseStaysWithinTheSizeAndLosesNothing(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				for range 200 {
 					amount := 1 + random.IntN(size)
+					take := r.Take
 					if random.IntN(40) == 0 {
-						r.TakeAgain(amount)
-					} else if !r.Take(amount, time.Duration(random.IntN(60))*time.Second) {
+						take = r.TakeAgain
+					}
+					if !take(amount, time.Duration(random.IntN(60))*time.Second) {
 						refused.Add(1)
 						continue
 					}

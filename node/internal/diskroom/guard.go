@@ -89,13 +89,14 @@ func (gd *Guard) AdmitTo(shard uint32, op fsm.Op) error {
 	return nil
 }
 
-// OutboxRoom returns by how many bytes a shard's outbox can grow before additions are refused. It is 0 only while they are.
+// OutboxRoom returns by how many bytes a shard's outbox can grow before additions are refused. While they are, it is
+// not positive: the outbox would have to shrink by so much.
 func (gd *Guard) OutboxRoom(shard uint32) int64 {
 	switch s, checked := gd.verdict.Load().shard(int(shard)); {
 	case !checked:
 		return unknownRoom
 	case s.refusals[additions] != nil:
-		return 0
+		return min((s.room.bytes-resumeRoom)/int64(growthFactor*s.room.replicas), 0)
 	default:
 		return max(s.room.bytes/int64(growthFactor*s.room.replicas), 1)
 	}

@@ -1,6 +1,7 @@
 package diskroom
 
 import (
+	"math"
 	"slices"
 	"testing"
 
@@ -50,7 +51,7 @@ func TestAShardRefusesWhatItsMajorityHasNoRoomFor(t *testing.T) {
 	} {
 		var gd Guard
 		gd.verdict.Store(judge([]cluster.Shard{c.shard}, c.disks, nil))
-		if got := refused(&gd, 0); !slices.Equal(got, c.want) || (len(gd.Findings()) > 0) != (got != nil) || (gd.OutboxRoom(0) == 0) != (got != nil) {
+		if got := refused(&gd, 0); !slices.Equal(got, c.want) || (len(gd.Findings()) > 0) != (got != nil) || (gd.OutboxRoom(0) <= 0) != (got != nil) {
 			t.Errorf("%s: the kinds %v are refused, want %v; the outbox has %d bytes; %v", name, got, c.want, gd.OutboxRoom(0), gd.Findings())
 		}
 	}
@@ -66,6 +67,14 @@ func TestFullDisksStopOnlyTheirOwnShardAndResumeWithAMargin(t *testing.T) {
 		gd.verdict.Store(judge(placed, disks{"a": free(step.free), "b": free(9999)}, gd.verdict.Load()))
 		if (refused(&gd, 0) != nil) != step.refuses || refused(&gd, 1) != nil || refused(&gd, 2) != nil {
 			t.Errorf("with %d MiB: %v", step.free, gd.Findings())
+		}
+	}
+}
+
+func TestASnapshotIsTakenEarlyIfItFitsAndPays(t *testing.T) {
+	for mebibytes, want := range map[int64]int64{1500: 400 * mib, 1000: 16 * mib, 840: 16 * mib, 820: math.MaxInt64} {
+		if got := gainMin(*free(mebibytes), 800*mib); got != want {
+			t.Errorf("with %d MiB free, it must free %d MiB, want %d", mebibytes, got/mib, want/mib)
 		}
 	}
 }

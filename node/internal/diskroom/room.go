@@ -7,12 +7,11 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 )
 
 const (
-	// logFileBytes is what a log allocates at once. A node ends if that fails.
-	logFileBytes = 16 << 20
 	// reserveMin is the least room that additions leave to removals and erasures, beside that of the snapshots.
 	reserveMin = 64 << 20
 	// growthFactor bounds what a byte of the log takes of a disk's room. It may also be in the spooled outbox, in a
@@ -48,7 +47,7 @@ func Kept(d peers.DiskRoom) int64 { return keptFrom(additions, d) }
 
 // keptFrom returns how much of a disk a kind of write leaves free.
 func keptFrom(k kind, d peers.DiskRoom) int64 {
-	logs := int64(d.Replicas+1) * logFileBytes // one is that of the cluster group
+	logs := int64(d.Replicas+1) * groups.LogFileBytes // one is that of the cluster group
 	reserve := reserveMin + d.SnapshotBytes/8
 	switch k {
 	case additions:

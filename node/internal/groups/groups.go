@@ -106,7 +106,7 @@ func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
 		Config: g.Raft, Number: number, Name: name, Dir: g.Dir.Groups(), HadData: g.Dir.Knows(name) && !healed, Node: g.Dir.ID,
-		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Declines: g.declines, Upgraded: g.Upgraded,
+		Witness: g.Dir.Witness(name), MayVoteFor: g.Peers.HasMet, Declines: g.declines, Upgraded: g.Upgraded, KeptFree: g.keptFree,
 		ClaimOf: func(node string) (uint64, time.Time, bool) {
 			theirs, asked, heard := g.Peers.Group(node, name)
 			return theirs.Claim, asked, heard
@@ -114,6 +114,12 @@ func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bo
 		Machine: machine, Host: g.host, Transport: g.Peers.Transport, Address: g.Peers.Address, Fatal: g.Fatal, Logger: g.Logger,
 	}
 }
+
+// LogFileBytes is what a log allocates at once. A node ends if that fails.
+const LogFileBytes = 16 << 20
+
+// keptFree has a snapshot stop one file short of the room that the logs need, below which erasures are refused.
+func (g *Groups) keptFree() int64 { return int64(len(g.All())+1) * LogFileBytes }
 
 // Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which
 // keeps those from starting.

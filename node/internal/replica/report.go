@@ -37,7 +37,7 @@ func (r *Replica) Report() peers.GroupReport {
 			g.Passed = s.Index
 		}
 		room := r.OutboxRoom(r.Shard)
-		g.DisksFillFirst, g.DisksAreFull = room < g.Copied.OutboxBytesMax-s.OutboxBytes, room == 0
+		g.DisksFillFirst, g.DisksAreFull = room < g.Copied.OutboxBytesMax-s.OutboxBytes, room <= 0
 		if s.OutboxSince > 0 {
 			g.Copied.OutboxOldestSeconds = max(r.Clock.Now()-s.OutboxSince, 0)
 			r.rates.report(g.Copied, room, time.Now())

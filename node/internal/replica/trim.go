@@ -28,8 +28,9 @@ func (r *Replica) allowPurges(ctx context.Context) {
 		if age := int64(r.Document.Newest().Settings.OutboxWindowSeconds); age > 0 {
 			before = max(before, r.copyIdleAt.Load()-age)
 		}
-		copySeenAt := max(r.copyIdleAt.Load(), r.copyAdvancedAt.Load())
-		before = max(before, squeeze.next(now, r.OutboxRoom(r.Shard) == 0, h.Window, copySeenAt))
+		room, copySeenAt := r.OutboxRoom(r.Shard), max(r.copyIdleAt.Load(), r.copyAdvancedAt.Load())
+		wouldHelp := room <= 0 && r.Machine.Stats().OutboxWindowBytes >= -room
+		before = max(before, squeeze.next(now, wouldHelp, h.Window, copySeenAt))
 		var err error
 		if h.Window > 0 && h.Window < before {
 			err = r.trim(ctx, before)
@@ -43,23 +44,25 @@ func (r *Replica) allowPurges(ctx context.Context) {
 }
 
 // windowSqueeze shortens the window while the shard's disks refuse additions, which would otherwise last until the window
-// has grown old. It takes only as much as is needed, and nothing while PostgreSQL is down: a database that comes back from
-// a backup needs the window.
+// has grown old. It takes nothing while PostgreSQL is down: a database that comes back from a backup needs the window.
 type windowSqueeze struct {
-	lastAt int64 // the last time that the disks had room, or that the window was shortened; Unix seconds
+	notBefore int64 // PostgreSQL must be seen at work after this; Unix seconds
 }
 
-// next returns the instant before which the window is to be dropped, or 0. Each time that PostgreSQL is seen at work, that is
-// the older half. oldest is the beginning of the window, 0 if it is empty.
-func (s *windowSqueeze) next(now int64, disksAreFull bool, oldest, copySeenAt int64) (before int64) {
-	if !disksAreFull {
-		s.lastAt = now
+// squeezeSeconds gives the replicas the time to free what was dropped, which takes a snapshot, before more is dropped.
+const squeezeSeconds = 30
+
+// next returns the instant before which the window is to be dropped, or 0. Each time, that is the older half. wouldHelp says
+// that additions are refused, and that the window is large enough to be the cause. oldest is its beginning, 0 if it is empty.
+func (s *windowSqueeze) next(now int64, wouldHelp bool, oldest, copySeenAt int64) (before int64) {
+	if !wouldHelp {
+		s.notBefore = max(s.notBefore, now)
 		return 0
 	}
-	if oldest == 0 || copySeenAt <= s.lastAt {
+	if oldest == 0 || copySeenAt <= s.notBefore {
 		return 0
 	}
-	s.lastAt = now
+	s.notBefore = now + squeezeSeconds
 	return (oldest+copySeenAt)/2 + 1
 }
 

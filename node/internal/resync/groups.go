@@ -64,6 +64,6 @@ func (r *run) loadSegments(ctx context.Context) error {
 	if len(left) == 0 {
 		return nil
 	}
-	return fmt.Errorf("memory has no room for a second copy of %d of the segments, such as %q. They are as they were, erased users included, "+
-		"and the others are done. Give the nodes more memory, or add nodes and split", len(left), left[:min(len(left), titlesMax)])
+	return fmt.Errorf("memory or the disks have no room for a second copy of %d of the segments, such as %q. They are as they were, erased users included, "+
+		"and the others are done. Give the nodes more of what is full, or add nodes and split", len(left), left[:min(len(left), titlesMax)])
 }

@@ -34,7 +34,7 @@ func isName(name []byte) bool {
 var (
 	errOutdated = errors.New("clients keep writing to the cluster, or its shards keep splitting")
 	// ErrNoRoom makes a run skip a segment.
-	ErrNoRoom = hopelessf("memory is full")
+	ErrNoRoom = hopelessf("memory or the disks are full")
 )
 
 // loader writes the records of one attempt, several at a time.
@@ -191,10 +191,7 @@ func (l *loader) eraseSuppressed(ctx context.Context) (err error) {
 func (l *loader) add(ctx context.Context, to *shards.Shard, r fsm.Record, id string) error {
 	l.advance()
 	if r.Op == fsm.OpLoadMember {
-		if err := l.awaitMemory(ctx); err != nil {
-			return err
-		}
-		if err := l.runner.Disks.AdmitTo(to.Number, r.Op); err != nil {
+		if err := l.awaitRoom(ctx, to); err != nil {
 			return err
 		}
 	}
@@ -210,10 +207,11 @@ func (l *loader) add(ctx context.Context, to *shards.Shard, r fsm.Record, id str
 	return l.settle(nil)
 }
 
-func (l *loader) awaitMemory(ctx context.Context) error {
+// awaitRoom waits while memory or the shard's disks are full, which a sweep or a snapshot may end.
+func (l *loader) awaitRoom(ctx context.Context, to *shards.Shard) error {
 	for waited := time.Duration(0); ; waited += capacity.CheckEvery {
 		switch {
-		case !l.runner.Capacity.IsFull() || ctx.Err() != nil:
+		case !l.runner.Capacity.IsFull() && l.runner.Disks.AdmitTo(to.Number, fsm.OpLoadMember) == nil || ctx.Err() != nil:
 			return ctx.Err()
 		case waited > l.patience:
 			return ErrNoRoom

@@ -20,10 +20,6 @@ import (
 // the sync at the end, so would the log on the same disk.
 const dirtyBytes = 1 << 20
 
-// freeBytesMin is what a snapshot leaves of its disk. A snapshot may fail, but a log that cannot begin its next file
-// ends the process.
-const freeBytesMin = 48 << 20
-
 // Create implements [raft.SnapshotStore]. Its sink has no buffer.
 func (s *Store) Create(version raft.SnapshotVersion, index, term uint64,
 	configuration raft.Configuration, configurationIndex uint64, _ raft.Transport,
@@ -74,9 +70,13 @@ func (s *snapshotSink) Write(p []byte) (n int, err error) {
 	return n, err
 }
 
+// checkRoom fails rather than take what is kept free. A snapshot may fail, but a log that cannot grow ends the process.
 func (s *snapshotSink) checkRoom() error {
-	if space, known := resource.Disk(s.store.dir); known && space.Free < freeBytesMin {
-		return fmt.Errorf("the last %d MiB of the disk are kept for the logs: %w", freeBytesMin>>20, syscall.ENOSPC)
+	if s.store.KeptFree == nil {
+		return nil
+	}
+	if space, known := resource.Disk(s.store.dir); known && space.Free < s.store.KeptFree() {
+		return fmt.Errorf("the last %d MiB of the disk are kept for the logs: %w", s.store.KeptFree()>>20, syscall.ENOSPC)
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 	"time"
 
@@ -275,5 +276,50 @@ func TestPurgeEndsTheReadersOfOldSnapshots(t *testing.T) {
 		if data, err := io.ReadAll(readers[i]); err != want || (string(data) == "state") != (want == nil) {
 			t.Errorf("snapshot %d: %q, %v; want %v", i, data, err, want)
 		}
+	}
+}
+
+func TestASnapshotLeavesWhatIsKeptFree(t *testing.T) {
+	store, err := Open(t.TempDir(), hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for kept, want := range map[int64]error{0: nil, 1 << 62: syscall.ENOSPC} {
+		store.KeptFree = func() int64 { return kept }
+		sink := createSnapshot(t, store)
+		if _, err := sink.Write(make([]byte, dirtyBytes)); !errors.Is(err, want) {
+			t.Errorf("with %d bytes kept free: %v, want %v", kept, err, want)
+		}
+		if err := sink.Cancel(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestTheOlderSnapshotIsRetiredWhileItIsRead(t *testing.T) {
+	store, err := Open(t.TempDir(), hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	var ids []string
+	for index := range uint64(2) {
+		sink, err := store.Create(raft.SnapshotVersionMax, 10+index, 1, raft.Configuration{}, 1, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := sink.Write([]byte("state")); errors.Join(err, sink.Close()) != nil {
+			t.Fatal(err)
+		}
+		ids = append(ids, sink.ID())
+	}
+	_, older, err := store.Open(ids[0])
+	if err := errors.Join(err, store.RetireOlder(), store.RetireOlder()); err != nil {
+		t.Fatal(err)
+	}
+	defer older.Close()
+	list, _ := store.List()
+	if read, err := io.ReadAll(older); err != nil || string(read) != "state" || len(list) != 1 || list[0].ID != ids[1] {
+		t.Errorf("the reader gets %q, %v; the store has %v", read, err, list)
 	}
 }
