@@ -20,14 +20,18 @@ import (
 
 func certCommand() *cobra.Command {
 	var path string
-	node := issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given or else those that it had", secure.Lifetime,
+	var node *cobra.Command
+	node = issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given or else those that it had", secure.Lifetime,
 		func(dir secure.Dir, lifetime time.Duration, args []string) (secure.Pair, error) {
 			hosts, err := hostsOf(path, args[0], args[1:])
 			if err != nil {
 				return secure.Pair{}, err
 			}
+			dropped := slices.DeleteFunc(formerHosts(dir, args[0]), func(host string) bool { return slices.Contains(hosts, host) })
 			if len(args) == 1 {
-				hosts = append(hosts, formerHosts(dir, args[0])...)
+				hosts = append(hosts, dropped...)
+			} else if len(dropped) > 0 {
+				warn(node, "the new certificate lacks names that the old one had: "+strings.Join(dropped, ", ")+". To keep them, run this again with them")
 			}
 			slices.Sort(hosts)
 			return dir.Node(args[0]), dir.MakeNode(args[0], slices.Compact(hosts), lifetime)

@@ -29,8 +29,12 @@ func checkNode(ctx context.Context, path, id string, try bool, out, notes io.Wri
 	if _, err := fmt.Fprintln(out, path, "is valid"); err != nil {
 		return err
 	}
+	warnings := likelyMistakes(c)
 	if _, fewFiles := limits.Connections(c.HTTP.ConnectionsMax, resource.FilesMax()); try && fewFiles != "" {
-		if _, err := fmt.Fprintln(notes, "warning:", fewFiles); err != nil {
+		warnings = append(warnings, fewFiles)
+	}
+	for _, warning := range warnings {
+		if _, err := fmt.Fprintln(notes, "warning:", warning); err != nil {
 			return err
 		}
 	}

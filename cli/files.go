@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 	"reflect"
 	"strings"
@@ -71,7 +72,7 @@ func (f *files) reload() *inForce {
 	next := *f.current.Load()
 	if info, err := os.Stat(f.path); err == nil && !info.Mode().IsRegular() {
 		next.failure = nil // a pipe can be read only once
-	} else if c, err := config.Load(f.path); err != nil {
+	} else if c, err := f.loadConfig(); err != nil {
 		next.failure = err
 	} else {
 		next.config, next.failure = c, nil
@@ -84,6 +85,39 @@ func (f *files) reload() *inForce {
 	next.failure = errors.Join(next.failure, err, next.load(next.config, f.self.ID))
 	f.current.Store(&next)
 	return &next
+}
+
+// loadConfig reads cluster.yml, and refuses one with which this node would not start, such as another cluster's.
+func (f *files) loadConfig() (*config.Config, error) {
+	c, err := config.Load(f.path)
+	if err != nil {
+		return nil, err
+	}
+	self, listed := c.Node(f.self.ID)
+	switch {
+	case c.Cluster.Name != f.first.Cluster.Name:
+		return nil, fmt.Errorf("%s is of the cluster %s, and this node is in the cluster %s", f.path, c.Cluster.Name, f.first.Cluster.Name)
+	case !listed:
+		return nil, fmt.Errorf("%s does not list the node %s", f.path, f.self.ID)
+	case c.Postgres.URL != f.first.Postgres.URL:
+		err = checkPostgres(c.Postgres.URL)
+	}
+	for _, address := range [...][2]string{{self.HTTP, f.self.HTTP}, {self.Peer, f.self.Peer}, {self.Gossip, f.self.Gossip}} {
+		if now := self.Bind(address[0]); err == nil && now != f.self.Bind(address[1]) {
+			err = about(f.path+" gives this node an address that its machine does not have", checkHost(now))
+		}
+	}
+	return c, err
+}
+
+// checkHost fails unless this machine can listen on the host of an address.
+func checkHost(address string) error {
+	host, _, _ := net.SplitHostPort(address) // config has checked it
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		return err
+	}
+	return listener.Close()
 }
 
 func (f *files) webhooks() []config.Webhook { return f.current.Load().webhooks }

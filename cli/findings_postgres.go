@@ -22,6 +22,10 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 			unchecked := finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err)
 			n.Findings = append(n.Findings, unchecked.MayFollow("the check for gaps and quarantined rows waits for PostgreSQL", finding.PostgresDown))
 		}
+		taken, decided := r.sink.Seat().Findings()
+		if n.Findings = append(n.Findings, taken...); !decided {
+			n.Unsure = append(n.Unsure, finding.PostgresTaken)
+		}
 		if opened := r.opened.Load(); opened != nil {
 			n.Findings = append(n.Findings, aheadFindings(r.sink.Status().Streams, opened.Resynced)...)
 		}
@@ -33,7 +37,7 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 		n.Findings = append(n.Findings, lossFindings(losses)...)
 		for _, failure := range r.sink.UpkeepFailures() { // an outage has findings of its own
 			failing := finding.New(finding.UpkeepFailing, "%s", failure)
-			n.Findings = append(n.Findings, failing.MayFollow("deletions in the background wait for PostgreSQL", finding.PostgresDown))
+			n.Findings = append(n.Findings, failing.MayFollow("deletions in the background wait for PostgreSQL", finding.PostgresDown, finding.PostgresTaken))
 		}
 	} else {
 		n.Unsure = append(n.Unsure, finding.PostgresGap, finding.RowsRefused, finding.PostgresReplaced)

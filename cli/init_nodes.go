@@ -17,6 +17,7 @@ import (
 
 	"headcount/config"
 	"headcount/internal/durable"
+	"headcount/internal/lockfile"
 	"headcount/secure"
 )
 
@@ -70,6 +71,11 @@ func serviceVariable(n config.Node, all []config.Node) string {
 // addNodes is init --add. The new nodes get the environment and the further names of the first node.
 // cluster.yml is written last, so that a failure leaves it as it was.
 func addNodes(dir string, args, names []string) (err error) {
+	turn, err := lockfile.Await(dir) // or one of two runs would lose its entry
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, turn.Close()) }()
 	path := filepath.Join(dir, "cluster.yml")
 	before, err := config.Load(path)
 	if err != nil {

@@ -92,7 +92,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 			}
 		}
 		o.CopyFailure, o.CopyWait, o.Database, o.Feed, o.MembersURL = sink.Failure, sink.Wait, sink.Database(), sink.Feed(), c.Postgres.URL
-		o.CheckEvery, o.PostgresError = c.Postgres.CheckEvery, sink.LossesError
+		o.CheckEvery, o.PostgresError, o.Seat = c.Postgres.CheckEvery, sink.LossesError, sink.Seat()
 	}
 	return o
 }

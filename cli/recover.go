@@ -43,10 +43,10 @@ func restoreCommand() *cobra.Command {
 				return n.restoreShare(ctx, path[0])
 			case from != "":
 				const next = "The cluster is empty until you run headcount resync. Do that once all nodes are ready, and before clients write.\n"
-				return n.rebuild(next, func() error { return restoreFromPostgres(ctx, n.options, cmp.Or(dsn, n.file.Postgres.URL), n.out) })
+				return n.restore(next, func() error { return restoreFromPostgres(ctx, n.options, cmp.Or(dsn, n.file.Postgres.URL), n.out) })
 			}
 			restore := func(r *backup.Reader) error { return node.Restore(n.options, r, tellShards(n.out)) }
-			return n.rebuild(resyncNext, func() error { return readBackup(ctx, path[0], n.out, restore) })
+			return n.restore(resyncNext, func() error { return readBackup(ctx, path[0], n.out, restore) })
 		})
 	c.Long = c.Short + "\n\nFILE may be s3://BUCKET/KEY. Without --spread, run it on one node, which needs memory for all shards."
 	c.Args = func(c *cobra.Command, args []string) error {
@@ -132,6 +132,16 @@ func offlineCommand(use, short string, run func(context.Context, offlineNode, []
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
 	c.Flags().StringVar(&id, "node", "", "which of the file's nodes this is")
 	return c
+}
+
+// restore is rebuild for a node without data, which does not start after a failure: it would create an empty cluster.
+func (n offlineNode) restore(next string, write func() error) error {
+	return n.rebuild(next, func() error {
+		if err := node.BeginShare(n.options); err != nil {
+			return err
+		}
+		return write()
+	})
 }
 
 // rebuild has write give the node the data directory of a new cluster of one. next is what is to be done once that runs.

@@ -87,8 +87,9 @@ func dismissCommand() (c *cobra.Command) {
 			}
 			return "dismissed", headcount.Dismiss(ctx, code[0], id)
 		})
-	c.Long = c.Short + "\n\nThree findings are not only hidden. Dismissing postgres-replaced has the nodes fill that database,\n" +
-		"webhooks-held releases the webhooks, and postgres-differs begins a new check of the copy."
+	c.Long = c.Short + "\n\nSome findings are not only hidden. Dismissing postgres-replaced has the nodes fill that database,\n" +
+		"postgres-taken has them take it over once the other cluster is silent, webhooks-held releases the webhooks,\n" +
+		"and postgres-differs begins a new check of the copy."
 	c.Flags().StringVar(&id, "node", "", "dismiss only the finding that concerns the node with this `ID`")
 	return c
 }

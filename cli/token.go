@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -40,6 +41,9 @@ func tokenCommand() *cobra.Command {
 			if err := config.CheckName(token.Name); err != nil {
 				return wrongUsage("--name %v", err)
 			}
+			if hasTokenNamed(path, token.Name) {
+				warn(c, fmt.Sprintf("%s already has a token named %s: both work, and the audit log cannot tell them apart", path, token.Name))
+			}
 			line := "- " + token.Entry() + "\n"
 			if path == "" {
 				_, err = fmt.Fprintf(c.OutOrStdout(), "The token, which is stored nowhere:\n%s\n\nIts line, for security.tokens or the file security.tokens_file of every node:\n%s", secret, line)
@@ -63,6 +67,12 @@ func tokenShowCommand() *cobra.Command {
 			t, err := headcount.TokenInfo(ctx)
 			return aligned([]string{"NAME\tROLES\tPREFIX", cmp.Or(t.Name, "-") + "\t" + strings.Join(t.Roles, ",") + "\t" + cmp.Or(t.Prefix, "-")}), err
 		})
+}
+
+// hasTokenNamed reports whether a file of tokens, if there is one, has that name.
+func hasTokenNamed(path, name string) bool {
+	tokens, _ := config.Security{TokensFile: path}.LoadTokens() // a file that is missing is made
+	return slices.ContainsFunc(tokens, func(t access.Token) bool { return t.Name == name })
 }
 
 func appendLine(path, line string) error {

@@ -146,6 +146,7 @@ func (s *State) apply(c Command) (*State, error) {
 	case c.Watch != nil:
 		n.watch(*c.Watch)
 	case c.Copy != nil:
+		n.NeedsResync = n.NeedsResync || c.Copy.BesideRows && n.Copy.Claimed == 0
 		n.Copy.apply(*c.Copy)
 	case c.Upload != nil:
 		err = n.changeUpload(*c.Upload)
@@ -178,10 +179,11 @@ func (s *State) apply(c Command) (*State, error) {
 	if n.Settings.Replicas > 0 && !n.IsPlaced() {
 		n.adoptPlacement()
 	}
-	if n.AwaitsResync() && !s.AwaitsResync() { // the shards were set back, and have forgotten writes that uploads must not undo
+	if n.AwaitsResync() && !s.AwaitsResync() && c.Copy == nil { // the shards were set back, and have forgotten writes that uploads must not undo
 		n.Uploads = nil
 	}
 	n.Copy.followIncomplete(s, c)
+	n.followReplicas(s, c)
 	n.Revision++
 	return n, nil
 }

@@ -56,6 +56,8 @@ type CopyChange struct {
 	Noticed   *Check `json:"noticed,omitempty"` // by a member list: only At and Differing
 	FeedAhead int64  `json:"feedAhead,omitempty"`
 
+	BesideRows bool `json:"besideRows,omitempty"` // goes with Claim: see [State.IsBesideOtherRows]; from version 20 on
+
 	// From version 17 on.
 	Emptied    string      `json:"emptied,omitempty"`    // a title, which is no longer incomplete
 	Incomplete *Incomplete `json:"incomplete,omitempty"` // more of them
@@ -126,6 +128,12 @@ func (s *State) AwaitsResync() bool {
 		return !s.Findings[i].Dismissed
 	}
 	return s.NeedsResync
+}
+
+// IsBesideOtherRows reports whether the cluster was created empty on a database that an earlier one has copied to, and no
+// operator has decided yet what that means.
+func (s *State) IsBesideOtherRows() bool {
+	return s.NeedsResync && len(s.Birth.Ancestors) == 0 && s.AwaitsResync()
 }
 
 // NotedResync is [State.ResyncedAt] if PostgreSQL was given a note of that, and otherwise 0.

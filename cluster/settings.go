@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"headcount/config"
+	"headcount/internal/finding"
 	"headcount/internal/timeparse"
 )
 
@@ -178,6 +179,21 @@ func (s *State) set(one Setting) error {
 	one.In.Replicas = cmp.Or(one.In.Replicas, s.Settings.Replicas)
 	s.Settings = s.Settings.with(one.In, func(key string, _ entry) bool { return key == one.Key })
 	return nil
+}
+
+// replicasBeforeVersion is the version of the protocol that brings [State.ReplicasBefore].
+const replicasBeforeVersion = 20
+
+// followReplicas keeps [State.ReplicasBefore] after a command has changed an earlier state into this one.
+func (s *State) followReplicas(earlier *State, c Command) {
+	isConfirmed := c.Finding != nil && c.Finding.Dismiss != nil && c.Finding.Dismiss.Code == finding.ReplicasLowered
+	switch {
+	case s.Settings.Replicas < earlier.Settings.Replicas && s.Version >= replicasBeforeVersion:
+		s.ReplicasBefore = max(s.ReplicasBefore, earlier.Settings.Replicas)
+		s.Findings = s.Findings.Apply(finding.Change{Clear: &finding.Finding{Code: finding.ReplicasLowered}}) // it may be dismissed
+	case isConfirmed || s.Settings.Replicas >= s.ReplicasBefore:
+		s.ReplicasBefore = 0
+	}
 }
 
 // entry is one setting in [Settings.table].

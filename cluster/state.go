@@ -29,6 +29,9 @@ type State struct {
 	// ShardsMin is how many shards an operator has asked for.
 	ShardsMin int `json:"shardsMin,omitempty"`
 
+	// ReplicasBefore is what Settings.Replicas was before it was lowered, until an operator confirms or undoes that. From version 20 on.
+	ReplicasBefore int `json:"replicasBefore,omitempty"`
+
 	// Preparing is the split for which the parent's replicas are getting ready. Shards does not have its child yet.
 	Preparing *Split `json:"preparing,omitempty"`
 	// PreparesSplits says that a split has been prepared. Older programs refuse it, and cannot read such a child.
@@ -36,8 +39,8 @@ type State struct {
 
 	// Resynced is the last time that this cluster was made equal to PostgreSQL. Older programs refuse it.
 	Resynced *Resync `json:"resynced,omitempty"`
-	// NeedsResync says that it was restored or recovered from a cluster that copied to PostgreSQL, and has not been made
-	// equal to that since. Older programs refuse it too.
+	// NeedsResync says that it was restored or recovered from a cluster that copied to PostgreSQL, or created beside the
+	// rows of one, and has not been made equal to PostgreSQL since. Older programs refuse it too.
 	NeedsResync bool `json:"needsResync,omitempty"`
 
 	// Findings are those about lost or refused data, which outlast the processes that saw them.

@@ -23,6 +23,15 @@ func (t Titles) All() []string {
 	return strings.FieldsFunc(string(t), func(r rune) bool { return r == '\n' })
 }
 
+// With returns the union of two sets.
+func (t Titles) With(other Titles) Titles {
+	var lines strings.Builder
+	for _, title := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(t.All(), other.All())))) {
+		lines.WriteString(title + "\n")
+	}
+	return Titles(lines.String())
+}
+
 // String returns the set as cluster.yml has it.
 func (t Titles) String() string {
 	quoted := t.All()

@@ -165,6 +165,7 @@ func (c feedCluster) Facts() feed.Facts {
 		Bucket: s.Birth.BucketSeconds, PurgeWithin: s.Settings.PurgeWithin(), Now: c.n.clock.Now(), Certain: certain,
 		WebhooksHeld: s.Copy.WebhooksHeld, WebhooksAnew: s.Copy.WebhooksAnew,
 	}
+	facts.SparesWatches = s.IsBesideOtherRows() || c.n.checks.MayBeBesideOtherRows(s)
 	if c.n.peers.InForce(peers.VersionChecks) {
 		facts.Stamp = c.n.clock.Time().UnixMicro() + s.Copy.FeedAhead*1e6
 	}

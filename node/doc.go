@@ -45,7 +45,7 @@
 //	membership.go, settings.go, split.go   changes to the cluster
 //	version.go                             noting that all nodes are upgraded
 //	status.go, metrics.go, report.go       what the node tells operators, and other nodes
-//	copy.go, resync.go                     PostgreSQL
+//	copy.go, resync.go, seat.go            PostgreSQL
 //	rebuild.go, recover.go                 a new cluster from a backup or from data directories
 //	share.go, recover_backup.go            the same, if no one node can hold all shards
 //

@@ -1,14 +1,22 @@
 package node
 
-import "headcount/internal/finding"
+import (
+	"slices"
+
+	"headcount/internal/finding"
+)
 
 // Ready reports whether clients should ask this node, and why not.
 //
 // They should unless another node may serve them better. So a shard that is down, which costs all nodes the same,
-// is only one of [Node.Warnings]. To become ready takes more than to stay so: the node's own replicas must have
+// is only one of [Node.Warnings], and a node that joins or leaves is ready unless enough others are.
+// To become ready takes more than to stay so: the node's own replicas must have
 // caught up, and vote. [Node.Weaknesses] answers the stricter question whether a node may be stopped.
 func (n *Node) Ready() (ready bool, reasons []string) {
-	_, reasons = n.health.Ready()
+	reasons, _ = n.health.AssessService()
+	if why := n.health.Transition(); why != "" && (len(reasons) > 0 || n.handover.OthersSuffice()) {
+		reasons = slices.Insert(reasons, 0, why)
+	}
 	if why := n.handover.Unready(); why != "" {
 		reasons = append(reasons, why)
 	}

@@ -108,7 +108,8 @@ func (n *Node) assemble() (err error) {
 		Dir:    n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Local: local{n}, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	if o.MembersURL != "" {
-		if n.memberLists, err = memberlists.Open(o.MembersURL, o.Connections, func() string { return pglayout.Guard(n.document.Newest().Owners()) }); err != nil {
+		guard := func() string { return pglayout.Guard(n.document.Newest().Owners()) + o.Seat.Guard() }
+		if n.memberLists, err = memberlists.Open(o.MembersURL, o.Connections, guard); err != nil {
 			return err
 		}
 	}
@@ -162,7 +163,7 @@ func (n *Node) assemble() (err error) {
 		Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Checks: n.checks, Uploads: n.uploads, Logger: o.Logger,
 	}
 	n.resyncs = &resync.Runner{Env: resync.Env{
-		Database: o.Database, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
+		Database: o.Database, Seat: o.Seat, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity,
 		Disks: n.disks, Checks: n.checks, Replacer: n.replacer, Logger: o.Logger,
 	}}
@@ -174,6 +175,9 @@ func (n *Node) assemble() (err error) {
 	n.throttle = &throttle.Throttle{LagMax: n.lagMax, Progress: n.copyProgress}
 	replicas.Duties = []replica.Duty{n.copyOutbox, n.capacity.AskForSplits, n.uploads.Tidy}
 	replicas.ShardZeroDuties = []replica.Duty{n.audiences.Lead, n.checks.Lead, n.checks.KeepLedger, n.replacer.RemoveOrphans}
+	if o.Seat != nil {
+		o.Seat.Cluster = seatCluster{n}
+	}
 	if o.Feed != nil {
 		o.Feed.Cluster = feedCluster{n}
 		replicas.ShardZeroDuties = append(replicas.ShardZeroDuties, func(ctx context.Context, _ *replica.Replica) { o.Feed.Keep(ctx) })
@@ -250,6 +254,9 @@ func (n *Node) run() {
 		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections, n.disks.Watch, n.disks.Free,
 	} {
 		n.done.Go(func() { part(n.ctx) })
+	}
+	if n.options.Seat != nil {
+		n.done.Go(func() { n.options.Seat.Keep(n.ctx) })
 	}
 }
 

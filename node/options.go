@@ -10,6 +10,7 @@ import (
 	"headcount/internal/pg/feed"
 	"headcount/internal/pg/pgurl"
 	"headcount/internal/pg/resync"
+	"headcount/internal/pg/seat"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -77,6 +78,8 @@ type Options struct {
 	Database resync.Database
 	// Feed is the feed of changes in that database. nil: there is none.
 	Feed *feed.Feed
+	// Seat keeps other clusters out of that database, and this one out of theirs. nil: nothing does.
+	Seat *seat.Keeper
 	// MembersURL is the address of that database, for lists of members. "": there are none.
 	MembersURL string
 	// Connections is the budget that lists share with Copy and Feed. nil: they do not give way to each other.

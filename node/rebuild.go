@@ -186,7 +186,7 @@ func seedSuccessor(o Options, groupsDir string, from origin, tell Survey) (*data
 }
 
 // successor returns the document of a cluster of this node alone, without a placement. It keeps the old cluster's settings until
-// they change in cluster.yml.
+// they change in cluster.yml, but also protects the segments that the file does.
 func successor(o Options, s cluster.State, incarnation, instance string) *cluster.State {
 	birth, self, file := *s.Birth, o.Self, o.Settings
 	birth.Ancestors = append([]cluster.Ancestor{{Incarnation: birth.Incarnation}}, birth.Ancestors...)
@@ -201,6 +201,7 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	if old := s.FileSettings(); old.ExpiryStepSeconds == 0 { // the same; releases before 0.7.0 have the step only in cluster.yml
 		file.ExpiryStepSeconds, file.ExpiryStepForAll = 0, old.ExpiryStepForAll
 	}
+	s.Settings.ProtectedSegments = s.Settings.ProtectedSegments.With(file.ProtectedSegments)
 	s.Birth, s.Revision, s.FromFile, s.Shards, s.Preparing = &birth, s.Revision+read.ForkGap, &file, nil, nil
 	s.StoresLeaves, s.Version, s.Uploads = true, peers.Version, nil
 	s.Copy.WebhooksHeld, s.Copy.WebhooksAnew = true, true

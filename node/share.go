@@ -46,8 +46,8 @@ func RestoreShare(o Options, zones map[string]string, from *backup.Reader, tell 
 	return s.held, dir.Rebuild(func(groupsDir string) (*datadir.Identity, error) { return s.seed(groupsDir, tell) })
 }
 
-// BeginShare keeps a node without data from starting until [RestoreShare] has succeeded. Call it before the backup is opened:
-// that may fail on all nodes alike, and they would then create an empty cluster.
+// BeginShare keeps a node without data from starting until [RestoreShare], [Restore] or [RestoreEmpty] has succeeded. Call it
+// before the backup is opened: that may fail on all nodes alike, and they would then create an empty cluster.
 func BeginShare(o Options) error {
 	dir, err := openUnused(o)
 	if err != nil {

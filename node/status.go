@@ -60,7 +60,7 @@ type NodeStatus struct {
 	Alive         bool              `json:"alive"`              // it reported lately
 	Gossips       bool              `json:"gossips"`            // gossip believes it alive
 	ClockOffsetMs int64             `json:"clockOffsetMs"`      // ahead of the cluster's time
-	NotReady      []string          `json:"notReady,omitempty"` // why its /readyz fails
+	NotReady      []string          `json:"notReady,omitempty"` // why clients should use other nodes
 	Vitals        *Vitals           `json:"vitals,omitempty"`   // nil: it is dead, of an older release, or has only just started
 	Notices
 }
@@ -163,7 +163,7 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// whyNotReady returns the reasons that [Node.Ready] gives on the node that reports.
+// whyNotReady returns the reasons that [Node.Ready] gives on the node that reports, if enough others are ready.
 func whyNotReady(r peers.Report) []string {
 	if r.Fitness.Unready == "" {
 		return r.NotReady

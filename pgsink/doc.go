@@ -77,6 +77,7 @@
 //	other's way, or lack connections       the Run keeps to one connection for a while
 //	tables or keys missing, or no cursor   nothing is written: see pglayout.Guard. Only an empty database
 //	of this cluster                        that the cluster has not used, or was told to use, is migrated
+//	another cluster owns the database      nothing is written, and the outbox waits: see package seat
 //	schema newer than this program         refused until the program is updated; the outbox waits
 //	cursor behind the acknowledgement      PostgreSQL was set back or replaced: what the outbox
 //	                                       still has is flushed again, in order; what it no longer

@@ -10,6 +10,7 @@ import (
 	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/pgurl"
 	"headcount/pgsink/internal/database"
+	"headcount/pgsink/internal/migrate"
 	"headcount/pgsink/internal/outbox"
 	"headcount/pgsink/internal/writer"
 )
@@ -25,6 +26,9 @@ type recovery struct {
 // recoverCursor finds out where PostgreSQL stands, and moves the cursor to where the copy can go on. Only PostgreSQL
 // itself knows: it is asked at the start and after every failure.
 func (r *run) recoverCursor(ctx context.Context) error {
+	if err := r.sink.awaitSeat(ctx); err != nil {
+		return err
+	}
 	if err := r.sink.schema.Prepare(ctx); err != nil {
 		return err
 	}
@@ -49,6 +53,18 @@ func (r *run) recoverCursor(ctx context.Context) error {
 	r.recovery.gap, r.recovery.ahead = Gap{}, Gap{}
 	_, err := r.awaitParents(ctx, r.writer.Cursor.Position().Aside.AwaitsParents()) // moving the cursor may have dropped that job
 	return err
+}
+
+// awaitSeat waits until the cluster owns the database. One that is empty gets its tables first.
+func (s *Sink) awaitSeat(ctx context.Context) error {
+	err := s.seat.Await(ctx)
+	if !database.IsSchemaMissing(err) {
+		return err
+	}
+	if err := s.schema.Recheck(ctx, migrate.Released); err != nil {
+		return err
+	}
+	return s.seat.Await(ctx)
 }
 
 // recoverBehind handles a PostgreSQL that was set back. What is still in the outbox goes there again.

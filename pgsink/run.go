@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/wait"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/forks"
@@ -130,7 +131,7 @@ func (r *run) jobProgressed(entry uint64) {
 
 // fail draws the conclusions from a session's end. It logs a lasting failure once a minute.
 func (r *run) fail(err error) {
-	if errors.Is(err, writer.ErrFenced) || errors.Is(err, outbox.ErrTrimmed) {
+	if errors.Is(err, writer.ErrFenced) || errors.Is(err, outbox.ErrTrimmed) || pglayout.LacksSeat(err) { // the next session waits for a seat
 		r.sink.stats.fenced.Inc()
 		r.logger.Info("the cursor is not where it was left; reading it again", "reason", err)
 		return

@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"headcount/internal/pg/feed"
+	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/pgurl"
 	"headcount/internal/pg/resync"
+	"headcount/internal/pg/seat"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/diff"
 	"headcount/pgsink/internal/migrate"
@@ -109,7 +111,8 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 type Sink struct {
 	o        Options
 	db       database.DB
-	health   database.DB // for [Sink.WatchLosses], which must not wait behind flushes
+	health   database.DB // for [Sink.WatchLosses] and the seat, which must not wait behind flushes
+	seat     *seat.Keeper
 	feed     *feed.Feed
 	schema   *migrate.Schema
 	writers  *writer.Node
@@ -133,14 +136,15 @@ func Open(url string, o Options) (*Sink, error) {
 		return nil, err
 	}
 	s.db = database.DB{Pool: pool}
-	options.Purpose = pgurl.ForHealth
+	options.Purpose, options.Guard = pgurl.ForHealth, func() string { return pglayout.Guard(s.feed.Facts().Owners) }
 	if s.health.Pool, err = pgurl.OpenPool(url, options); err != nil {
 		pool.Close()
 		return nil, err
 	}
+	s.seat = seat.New(s.health.Pool, o.Logger)
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
 	migrateFeed := func(ctx context.Context) error { return s.schema.Recheck(ctx, migrate.Feed) }
-	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Keep: o.ChangesKeep, Dir: o.Dir, Budget: o.Budget, Logger: o.Logger}); err != nil {
+	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Seat: s.seat, Keep: o.ChangesKeep, Dir: o.Dir, Budget: o.Budget, Logger: o.Logger}); err != nil {
 		s.health.Close()
 		pool.Close()
 		return nil, err
@@ -167,6 +171,9 @@ func (s *Sink) Close() {
 
 // Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
 func (s *Sink) Feed() *feed.Feed { return s.feed }
+
+// Seat returns what keeps a second cluster out of the Sink's database, once a node has been given it.
+func (s *Sink) Seat() *seat.Keeper { return s.seat }
 
 // Database returns the Sink's database for reading back what was copied to it.
 func (s *Sink) Database() resync.Database { return readback.Reader{DB: s.db, Schema: s.schema} }

@@ -74,6 +74,7 @@ const (
 	LayoutOld      Code = "postgres-layout-old"
 
 	PostgresReplaced Code = "postgres-replaced"
+	PostgresTaken    Code = "postgres-taken"
 	PostgresDiffers  Code = "postgres-differs"
 	PostgresUnset    Code = "postgres-url-missing"
 	CheckOverdue     Code = "postgres-check-overdue"
@@ -81,9 +82,11 @@ const (
 	WebhooksHeld     Code = "webhooks-held"
 	RecordsRejected  Code = "records-rejected"
 
-	SegmentIncomplete Code = "segment-incomplete"
-	MemoryCapped      Code = "memory-capped"
-	TokensDiffer      Code = "tokens-differ"
+	SegmentIncomplete  Code = "segment-incomplete"
+	ReplicasLowered    Code = "replicas-lowered"
+	SegmentUnprotected Code = "segment-unprotected"
+	MemoryCapped       Code = "memory-capped"
+	TokensDiffer       Code = "tokens-differ"
 )
 
 // Kind is what all findings of one code have in common.
@@ -109,6 +112,7 @@ var Kinds = []Kind{
 	{Code: SegmentsFull, Severity: Critical, Lasts: true, Advice: "raise cluster.segments_max with headcount set, or empty segments that are not needed"},
 	{Code: OutboxFull, Severity: Critical, Lasts: true, Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set"},
 	{Code: PostgresReplaced, Severity: Critical, After: 3 * time.Second, Lasts: true, Acts: true, Advice: "restore the database, or correct postgres.url; if all nodes show this, and you want to begin anew in that database, run headcount dismiss postgres-replaced"},
+	{Code: PostgresTaken, Severity: Critical, After: 3 * time.Second, Lasts: true, Acts: true, Advice: "if this is a rehearsal, or a cluster that has been replaced, stop it or give it another postgres.url; if it is to replace the other cluster, stop that one for good, and run headcount dismiss postgres-taken"},
 	{Code: PostgresGap, Severity: Critical, Lasts: true, Advice: "restore PostgreSQL to a later time, or repeat those writes and run headcount verify --close-gaps; see docs/POSTGRES.md"},
 	{Code: RowsRefused, Severity: Critical, Lasts: true, Advice: "read the errors in that table, remove their cause, and release the rows; see docs/POSTGRES.md"},
 	{Code: PostgresDiffers, Severity: Critical, Lasts: true, Acts: true, Advice: "headcount verify names rows; repair them as docs/POSTGRES.md says, and run headcount dismiss postgres-differs to have the copy checked again"},
@@ -147,6 +151,8 @@ var Kinds = []Kind{
 	{Code: FilesRefused, Severity: Warning, Advice: "correct them; the node goes on with what it had"},
 	{Code: TokensDiffer, Severity: Warning, After: 10 * time.Second, Advice: "give every node the same tokens; until then, a revoked token may work on some of them"},
 	{Code: ReplicasFew, Severity: Warning, After: 5 * time.Second, Advice: "add nodes; a shard needs three replicas to outlive a node, so lower cluster.replicas only if you accept that risk"},
+	{Code: ReplicasLowered, Severity: Warning, Lasts: true, Acts: true, Advice: "if that was a mistake, set cluster.replicas back with headcount set; otherwise run headcount dismiss replicas-lowered"},
+	{Code: SegmentUnprotected, Severity: Warning, After: 5 * time.Second, Advice: "protect them with headcount set write.protected_segments, or take them out of cluster.yml"},
 	{Code: SplitBlocked, Severity: Warning, After: 5 * time.Second, Advice: "add nodes, or give them more memory"},
 	{Code: Panicked, Severity: Warning, Lasts: true, Event: true, Advice: "report it with the lines of the node's log, then dismiss this"},
 	{Code: OlderNode, Severity: Warning, Advice: "act on it, and finish the upgrade"},

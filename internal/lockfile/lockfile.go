@@ -4,6 +4,8 @@ package lockfile
 import (
 	"errors"
 	"fmt"
+	"hash/fnv"
+	"math/rand/v2"
 	"os"
 	"syscall"
 )
@@ -28,6 +30,36 @@ func Take(path string) (*Lock, error) {
 		return nil, fmt.Errorf("locking %s: %w", path, err)
 	}
 	return &Lock{file}, nil
+}
+
+// Await waits for the lock of a file or a directory that exists.
+func Await(path string) (*Lock, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX); err != nil {
+		_ = file.Close()
+		return nil, fmt.Errorf("locking %s: %w", path, err)
+	}
+	return &Lock{file}, nil
+}
+
+// Place returns a positive number for this file on this machine, which lasts until the machine restarts. So no two locks that
+// are held at the same time have the same, even if one file is a copy of the other.
+func (l *Lock) Place() int64 {
+	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
+	host, _ := os.Hostname()
+	if len(boot) > 0 {
+		host = "" // a container gets another at each start
+	}
+	var file syscall.Stat_t
+	if syscall.Fstat(int(l.file.Fd()), &file) != nil {
+		file.Ino = rand.Uint64()
+	}
+	sum := fnv.New64a()
+	fmt.Fprintln(sum, boot, host, file.Dev, file.Ino)
+	return int64(sum.Sum64()>>1 | 1)
 }
 
 // Close gives the lock back. Closing the file is not enough: a child process shares all open files between fork and exec.

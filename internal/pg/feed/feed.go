@@ -11,6 +11,7 @@ import (
 
 	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/pgurl"
+	"headcount/internal/pg/seat"
 )
 
 const (
@@ -21,6 +22,7 @@ const (
 // Options of [Open].
 type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
+	Seat    *seat.Keeper                // nil: the database is anybody's
 	Keep    time.Duration               // how long events are kept; default 7 days
 	Dir     string                      // takes the list of a segment's members while they are seeded
 	Budget  *pgurl.Budget               // see [pgurl.PoolOptions]
@@ -52,6 +54,9 @@ type Facts struct {
 	Stamp int64
 
 	WebhooksHeld, WebhooksAnew bool // see the cluster's document
+
+	// SparesWatches says that the database's other watches may be those of a cluster that an operator wants back.
+	SparesWatches bool
 }
 
 // Feed is a node's access to the feed, by connections that are not those of the copy. Any goroutine may use it.
@@ -97,7 +102,7 @@ func (f *Feed) Facts() Facts {
 }
 
 // Guard is that of [pgurl.PoolOptions].
-func (f *Feed) Guard() string { return pglayout.Guard(f.Facts().Owners) }
+func (f *Feed) Guard() string { return pglayout.Guard(f.Facts().Owners) + f.o.Seat.Guard() }
 
 // Close waits for the connections that are in use.
 func (f *Feed) Close() {

@@ -45,7 +45,18 @@ func (f *Feed) Lacks(w Watches) bool {
 
 // fit reports whether [Feed.Align] has nothing to do.
 func (w Watches) fit(c Facts) bool {
-	return len(w.numbers) == len(c.Watches) && missing(c.Watches, w.numbers) == nil && !w.areInherited(c) && !w.areAhead(c)
+	if c.SparesWatches && len(c.Watches) == 0 {
+		return true
+	}
+	return w.unwanted(c) == nil && missing(c.Watches, w.numbers) == nil && !w.areInherited(c) && !w.areAhead(c)
+}
+
+// unwanted returns the titles whose watches are to end.
+func (w Watches) unwanted(c Facts) []string {
+	if c.SparesWatches {
+		return nil
+	}
+	return missing(w.numbers, c.Watches)
 }
 
 // areInherited: the cluster was restored or created since they last changed.
@@ -149,7 +160,7 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 	if have.fit(c) {
 		return b
 	}
-	begun, ended := missing(c.Watches, have.numbers), missing(have.numbers, c.Watches)
+	begun, ended := missing(c.Watches, have.numbers), have.unwanted(c)
 	b.Queue(`SET LOCAL lock_timeout = 0`) // a large flush takes longer
 	b.Queue(pglayout.SQLHoldCursors)
 	b.Queue(SQLRaise, c.Stamp)

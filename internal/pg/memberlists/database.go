@@ -103,6 +103,18 @@ func (db *Database) Copy(ctx context.Context, incarnation string) (has pglayout.
 	return pglayout.ReadCopy(ctx, tx, incarnation)
 }
 
+// HasOthers reports whether a cluster of another incarnation has copied anything to the database.
+func (db *Database) HasOthers(ctx context.Context, incarnation string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	defer cancel()
+	tx, err := db.Start(ctx)
+	if err != nil {
+		return false, err
+	}
+	defer pgurl.End(tx.Rollback)
+	return pglayout.HasOthers(ctx, tx, incarnation)
+}
+
 // Judge returns what the cluster knows about a snapshot, or an [ErrBehind] to have a later one.
 type Judge func(context.Context, pglayout.Progress) (View, error)
 
@@ -174,6 +186,8 @@ func (db *Database) await(ctx context.Context, incarnation string, titles []stri
 		switch {
 		case hasState(err, undefinedTable):
 			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)
+		case pglayout.LacksSeat(err): // as for a moment after a start, or a restore of the database
+			err = fmt.Errorf("%w: this cluster does not own it, because another one may be using it", ErrBehind)
 		case tx == nil:
 			return nil, fmt.Errorf("PostgreSQL cannot be read: ask again, and see headcount status: %w", err)
 		case len(has.Gaps) > 0:

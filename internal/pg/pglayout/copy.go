@@ -108,7 +108,7 @@ func CloseGaps(ctx context.Context, tx pgx.Tx, ids []string) (closed int64, _ er
 
 // LastIncarnation returns that of the cluster which has copied last, or "". Earlier ones may have left their cursors anywhere.
 func LastIncarnation(ctx context.Context, tx pgx.Tx) (incarnation string, err error) {
-	const sql = `SELECT coalesce((SELECT incarnation FROM headcount_cursor ORDER BY updated_at DESC LIMIT 1), '')`
+	const sql = `SELECT coalesce((SELECT incarnation FROM headcount_cursor WHERE NOT ` + sqlIsSeat + ` ORDER BY updated_at DESC LIMIT 1), '')`
 	err = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec).Scan(&incarnation)
 	return incarnation, err
 }

@@ -77,7 +77,19 @@ func (k *Checker) claim(ctx context.Context, s *cluster.State) error {
 	if has, err := k.Database.Copy(ctx, s.Birth.Incarnation); len(has.Progress) == 0 {
 		return err
 	}
-	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Claim: k.Clock.Now()}})
+	change := cluster.CopyChange{Claim: k.Clock.Now()}
+	if k.MayBeBesideOtherRows(s) {
+		var err error
+		if change.BesideRows, err = k.Database.HasOthers(ctx, s.Birth.Incarnation); err != nil {
+			return err
+		}
+	}
+	return k.Topology.Propose(ctx, cluster.Command{Copy: &change})
+}
+
+// MayBeBesideOtherRows reports whether a claim has yet to decide [cluster.State.IsBesideOtherRows].
+func (k *Checker) MayBeBesideOtherRows(s *cluster.State) bool {
+	return k.Database != nil && s.Copy.Claimed == 0 && len(s.Birth.Ancestors) == 0 && s.Resynced == nil && k.Peers.InForce(peers.Version070)
 }
 
 func (k *Checker) isDue(c cluster.Copy) bool {

@@ -32,6 +32,8 @@ type Dir struct {
 	Path     string
 	ID       string // of its node
 	Instance string // see [Identity]
+	// Place is positive, and tells this directory on this machine from its copies, until the machine restarts.
+	Place int64
 
 	lock     *lockfile.Lock
 	mu       sync.Mutex               // held while the identity changes
@@ -103,7 +105,7 @@ func Inspect(path, incarnation string) (*Dir, error) {
 }
 
 func newDir(path string, lock *lockfile.Lock, who *Identity) *Dir {
-	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, lock: lock}
+	d := &Dir{Path: path, ID: who.ID, Instance: who.Instance, Place: lock.Place(), lock: lock}
 	d.identity.Store(who)
 	return d
 }

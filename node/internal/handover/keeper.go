@@ -120,24 +120,31 @@ func (k *Keeper) Report() peers.Fitness {
 	return f
 }
 
-// Unready says why clients should use other nodes, "" unless a majority of all nodes would serve them better.
+// Unready says why clients should use other nodes, "" unless this one is slow or drained, and [Keeper.OthersSuffice].
 func (k *Keeper) Unready() string {
-	if !k.isAvoided(k.Self) || !k.Peers.InForce(peers.Version060) { // an older program may be as slow
+	switch {
+	case !k.isAvoided(k.Self) || !k.Peers.InForce(peers.Version060) || !k.OthersSuffice(): // an older program may be as slow
 		return ""
+	case k.Document.Newest().Nodes[k.Self].Drained:
+		return "this node is drained"
 	}
-	nodes, better := k.Document.Newest().Nodes, 0
-	for id := range nodes {
+	return "this node is slow: " + k.latest.Load().Why
+}
+
+// OthersSuffice reports whether a majority of the nodes that stay in the cluster are ready, and are neither slow, drained
+// nor joining. Such a node does not depend on others for its readiness, so they cannot all step back together.
+func (k *Keeper) OthersSuffice() bool {
+	staying, better := 0, 0
+	for id, node := range k.Document.Newest().Nodes {
+		if node.State == cluster.Leaving {
+			continue
+		}
+		staying++
 		if r, heard := k.Peers.Latest(id); heard && len(r.NotReady) == 0 && !k.isAvoided(id) {
 			better++
 		}
 	}
-	switch {
-	case 2*better <= len(nodes):
-		return ""
-	case nodes[k.Self].Drained:
-		return "this node is drained"
-	}
-	return "this node is slow: " + k.latest.Load().Why
+	return 2*better > staying
 }
 
 func (k *Keeper) isAvoided(id string) bool {

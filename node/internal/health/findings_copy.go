@@ -39,6 +39,8 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 				f = f.MayFollow("", finding.PostgresUnset)
 			case finding.Has(node.Found, finding.PostgresReplaced):
 				f = f.MayFollow("", finding.PostgresReplaced)
+			case finding.Has(node.Findings, finding.PostgresTaken), finding.Has(node.Found, finding.PostgresTaken):
+				f = f.MayFollow("", finding.PostgresTaken)
 			}
 			failing = append(failing, f)
 		case copied.OutboxOldestSeconds > copyBehindSeconds:

@@ -20,8 +20,32 @@ const (
 	loadingMax = 30 * time.Second
 )
 
-// Assess says why this node is not ready, and what else is wrong with its shards.
+// Assess says why this node is not a member in full service, and what else is wrong with its shards.
 func (mn *Monitor) Assess() (reasons, warnings []string) {
+	reasons, warnings = mn.AssessService()
+	if why := mn.Transition(); why != "" {
+		reasons = slices.Insert(reasons, 0, why)
+	}
+	return reasons, warnings
+}
+
+// Transition says that this node is joining or leaving, or returns "". Such a node can serve.
+func (mn *Monitor) Transition() string {
+	if mn.Shards.Core() == nil || mn.Life.State().Phase == life.Removed {
+		return ""
+	}
+	document := mn.Document.Newest()
+	switch self := document.Nodes[mn.Self]; {
+	case self.State == cluster.Leaving:
+		return "this node is leaving the cluster"
+	case self.State == cluster.Joining && document.IsPlaced() && !slices.Contains(document.Birth.Founders, cluster.Founder{ID: self.ID, Instance: self.Instance}):
+		return "this node is joining, and does not have its shards yet"
+	}
+	return ""
+}
+
+// AssessService is [Monitor.Assess] without the [Monitor.Transition].
+func (mn *Monitor) AssessService() (reasons, warnings []string) {
 	if s := mn.Life.State(); s.Phase == life.Healing {
 		return []string{s.Reason()}, nil
 	}
@@ -53,13 +77,8 @@ func (mn *Monitor) Assess() (reasons, warnings []string) {
 // ownReasons are those that concern no shard.
 func (mn *Monitor) ownReasons() (reasons []string) {
 	document := mn.Document.Newest()
-	switch self, known := document.Nodes[mn.Self]; {
-	case !known || mn.Life.State().Phase == life.Removed:
+	if _, known := document.Nodes[mn.Self]; !known || mn.Life.State().Phase == life.Removed {
 		reasons = append(reasons, "this node has left the cluster")
-	case self.State == cluster.Leaving:
-		reasons = append(reasons, "this node is leaving the cluster")
-	case self.State == cluster.Joining && document.IsPlaced() && !slices.Contains(document.Birth.Founders, cluster.Founder{ID: self.ID, Instance: self.Instance}):
-		reasons = append(reasons, "this node is joining, and does not have its shards yet")
 	}
 	if problems := mn.Clock.Problems(document); problems.Unready != "" {
 		reasons = append(reasons, problems.Unready)

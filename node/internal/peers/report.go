@@ -58,6 +58,8 @@ type Report struct {
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL; from version 12 on
 
+	Place int64 `json:"place,omitempty"` // see [datadir.Dir.Place]; from version 20 on
+
 	Shortage pgurl.Shortage `json:"shortage,omitempty"` // of its connections to PostgreSQL
 	Tokens   string         `json:"tokens,omitempty"`   // [Notices.TokensDigest], which only other nodes are told
 }

@@ -88,6 +88,7 @@ const Version060 = 19
 //   - the segments of a finding, and the code of an upload's failure
 //   - write.expiry_step and write.expiry_step_applies_to
 //   - how many rows the last check of the copy has read, and how many of them had expired
+//   - the number of replicas before it was lowered, and the claim of a database that has an earlier cluster's rows
 const Version070 = 20
 
 // firstInDocument is the first version that [cluster.State.Version] can have.

@@ -20,6 +20,7 @@ const preferenceAfter = 5 * time.Second
 type Want struct {
 	Voters     []string
 	Arriving   []string // those of them that take the place of others
+	Leaving    []string // those of them that would only hand the leadership on
 	Preferred  string   // the node that shall lead, "" for any
 	Revision   uint64   // of the document that asks for them
 	KeepsCount bool     // no voter is removed while that would leave fewer than are wanted
@@ -69,7 +70,8 @@ type Step struct {
 // hands its leadership over first if it can, so that nothing comes between its successor's promotion and its removal.
 func Next(v View, want Want) Step {
 	departs := !slices.Contains(want.Voters, v.Leader)
-	if step := v.transferTo(want.Voters...); departs && !v.HasLeft && step.Action != None {
+	heirs := slices.DeleteFunc(slices.Clone(want.Voters), func(id string) bool { return slices.Contains(want.Leaving, id) })
+	if step := v.transferTo(heirs...); departs && !v.HasLeft && step.Action != None {
 		return step
 	}
 	for _, id := range want.Voters {

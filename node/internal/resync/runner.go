@@ -5,6 +5,8 @@ package resync
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"headcount/internal/draft"
 	"headcount/internal/finding"
 	shared "headcount/internal/pg/resync"
+	"headcount/internal/pg/seat"
 	"headcount/internal/wait"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/checks"
@@ -42,6 +45,7 @@ type Env struct {
 	Topology *topology.Topology
 	Shards   *shards.Set
 	Reader   *read.Reader
+	Seat     *seat.Keeper // nil: the database is anybody's
 	Capacity *capacity.Guard
 	Disks    *diskroom.Guard
 	Checks   *checks.Checker
@@ -80,6 +84,9 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.
 	return shared.Start(nodeCtx, func(ctx context.Context, tell func(shared.Progress)) error {
 		defer rn.end(ctx)
 		rn.Logger.Warn("resync begins", "forced", o.Force, "dry", o.Dry)
+		if err := rn.awaitSeat(ctx, o); err != nil {
+			return err
+		}
 		r := &run{runner: rn, nodeCtx: nodeCtx, Options: o, tell: tell, unused: draft.ForResync(), patience: cmp.Or(rn.Patience, patienceDefault)}
 		r.sharesBatches = rn.Peers.InForce(peers.Version060)
 		if err := r.do(ctx); err != nil {
@@ -91,6 +98,18 @@ func (rn *Runner) Start(nodeCtx context.Context, c *shards.Core, o Options) (io.
 	}), nil
 }
 
+// awaitSeat fails if the database belongs to another cluster. The steps of the run deal with all other failures.
+func (rn *Runner) awaitSeat(ctx context.Context, o Options) error {
+	await := rn.Seat.Insist
+	if o.Dry {
+		await = rn.Seat.Await
+	}
+	if keptOut, ok := errors.AsType[*seat.KeptOut](await(ctx)); ok {
+		return fmt.Errorf("nothing was changed: %s", keptOut.Finding)
+	}
+	return nil
+}
+
 // end lets writes through again, and gives the other nodes the time to hear of that before the client does.
 func (rn *Runner) end(ctx context.Context) {
 	defer rn.running.Store(false)
@@ -99,10 +118,15 @@ func (rn *Runner) end(ctx context.Context) {
 	}
 }
 
-// Findings says that a cluster which was restored or recovered has not been compared with PostgreSQL.
+// Findings says that a cluster which was restored, recovered, or created beside an earlier one's rows has not been compared with PostgreSQL.
 func Findings(s *cluster.State) []finding.Finding {
 	if !s.NeedsResync || s.Settings.OutboxBytesMax == 0 {
 		return nil
+	}
+	if len(s.Birth.Ancestors) == 0 {
+		f := finding.New(finding.ResyncNeeded, "this cluster is new, but its PostgreSQL has the rows of an earlier cluster, which it does not count")
+		return []finding.Finding{f.Advise("if a restore has failed or the nodes lack their volumes, stop them and repair that; " +
+			"to count those rows, run headcount resync; to do without them, run headcount dismiss resync-needed")}
 	}
 	return []finding.Finding{finding.New(finding.ResyncNeeded, "this cluster was restored or recovered, so it may lack later writes, and have users who were erased since")}
 }

@@ -55,6 +55,8 @@ func (tp *Topology) join(ctx context.Context, id, address string) error {
 
 // leave checks that the cluster works without a node, and begins its removal.
 func (tp *Topology) leave(ctx context.Context, id string) error {
+	tp.leaving.Lock()
+	defer tp.leaving.Unlock()
 	state := tp.Document.Newest()
 	leaver, ok := state.Nodes[id]
 	if !ok {

@@ -47,6 +47,9 @@ func (tp *Topology) Leave(ctx context.Context, id string) error {
 		if _, known := tp.Document.Newest().Nodes[id]; !known || id == tp.Self.ID && tp.Life.State().Phase == life.Removed {
 			return nil
 		}
+		if _, known := tp.Document.Newest().Nodes[tp.Self.ID]; !known || tp.Life.State().Phase == life.Removed {
+			return &fault.Unknown{Reason: fmt.Sprintf("node %s is leaving, but this node has left too: ask another one", id)}
+		}
 		select {
 		case <-changed:
 		case <-time.After(peers.ReportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses

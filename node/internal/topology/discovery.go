@@ -44,7 +44,7 @@ func (tp *Topology) enterCluster(ctx context.Context) {
 				tp.noteRemoval()
 				return
 			}
-		case tp.JoinAt != "":
+		case tp.JoinAt != "" && tp.Dir.Share() == nil:
 			tp.askToJoin(ctx)
 		default:
 			tp.tryBootstrap(ctx)

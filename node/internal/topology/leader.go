@@ -39,7 +39,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 		} else {
 			tp.advanceNodes(ctx, state)
 		}
-		servers.Step(ctx, reconcile.Want{Voters: tp.clusterVoters()})
+		servers.Step(ctx, tp.wantedVoters())
 	})
 }
 
@@ -112,16 +112,18 @@ func (tp *Topology) shardServers(state *cluster.State, shard int) []string {
 	return servers
 }
 
-// clusterVoters lists the nodes that shall vote in the cluster group. A leaving node stays until it
+// wantedVoters lists the nodes that shall vote in the cluster group. A leaving node stays until it
 // is out of the shards: it needs the cluster's document until then.
-func (tp *Topology) clusterVoters() []string {
+func (tp *Topology) wantedVoters() (want reconcile.Want) {
 	state := tp.Document.Applied()
-	var want []string
 	for _, id := range state.NodeIDs() {
-		if id == tp.Self.ID && state.Nodes[id].State == cluster.Leaving {
+		isLeaving := state.Nodes[id].State == cluster.Leaving
+		if isLeaving && id == tp.Self.ID {
 			continue // hand the leadership over
 		}
-		want = append(want, id)
+		if want.Voters = append(want.Voters, id); isLeaving {
+			want.Leaving = append(want.Leaving, id)
+		}
 	}
 	return want
 }

@@ -75,8 +75,8 @@ func TestWhenAJoinOrALeaveIsOver(t *testing.T) {
 			s.Nodes[c.id] = node
 			n.lead(s)
 			n.advanceNode(t.Context(), node, c.hasAll, c.hasNone)
-			if got := n.Document.Applied().Nodes[c.id].State; got != c.to || !slices.Equal(n.clusterVoters(), c.voters) {
-				t.Errorf("it is %q, and %v shall vote", got, n.clusterVoters())
+			if got := n.Document.Applied().Nodes[c.id].State; got != c.to || !slices.Equal(n.wantedVoters().Voters, c.voters) {
+				t.Errorf("it is %q, and %v shall vote", got, n.wantedVoters().Voters)
 			}
 		})
 	}

@@ -35,6 +35,10 @@ func PlacementFindings(s *cluster.State, missing []string, leaderless []int, roo
 	if few != nil {
 		found = append(found, replicasFew(s, few, room().Load))
 	}
+	if s.ReplicasBefore > 0 {
+		f := finding.New(finding.ReplicasLowered, "cluster.replicas was lowered from %d to %d, so the shards survive the loss of fewer nodes", s.ReplicasBefore, s.Settings.Replicas)
+		found = append(found, f.Advise("if that was a mistake, run headcount set cluster.replicas %d; otherwise run headcount dismiss replicas-lowered", s.ReplicasBefore))
+	}
 	if crowded != nil {
 		found = append(found, finding.New(finding.ZoneCrowded, "shards %v would stop with one zone", crowded).In(crowded...))
 	}

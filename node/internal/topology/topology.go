@@ -81,6 +81,7 @@ type Topology struct {
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	delay spreadDelay
 
+	leaving   sync.Mutex // has each leave checked with those before it
 	recording sync.Mutex // keeps the end of a resync apart from [Topology.Record]
 }
 

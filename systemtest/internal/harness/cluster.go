@@ -177,7 +177,7 @@ func (c *Cluster) letCopyBegin() {
 			return err
 		}
 		defer func() { _ = connection.Close(ctx) }()
-		return connection.QueryRow(ctx, `SELECT FROM headcount_cursor LIMIT 1`).Scan()
+		return connection.QueryRow(ctx, `SELECT FROM headcount_cursor WHERE incarnation NOT LIKE 'seat %' LIMIT 1`).Scan()
 	})
 	if err != nil {
 		c.T.Logf("the copy has not begun: %v", err)

@@ -16,7 +16,7 @@ func Drain(ctx context.Context, headcount *client.Client, id string, patience ti
 		return err
 	}
 	for end := time.Now().Add(patience); ; time.Sleep(changeLookEvery) {
-		status, err := headcount.Cluster(ctx)
+		status, err := clusterStatus(ctx, headcount)
 		if err != nil {
 			return fmt.Errorf("%s stays marked as drained, but what it leads is not known, see headcount status: %w", id, err)
 		}

@@ -34,7 +34,7 @@ func Join(ctx context.Context, headcount *client.Client, id, address string, pro
 // ReplaceNode adds a node in the place of another. The old one begins to leave as soon as the new one can take its
 // replicas, so no shard splits for a node that the cluster has only for the moment.
 func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address string, progress io.Writer) error {
-	status, err := headcount.Cluster(ctx)
+	status, err := clusterStatus(ctx, headcount)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 	if err != nil {
 		return err
 	}
-	status, err := headcount.Cluster(ctx)
+	status, err := clusterStatus(ctx, headcount)
 	if err != nil {
 		fmt.Fprintf(progress, "%s has joined, but what it holds is not known, see headcount status: %v\n", id, err)
 		return nil
@@ -88,7 +88,7 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 // Leave removes a node, and tells how far it is until it is out. One that does not answer needs force: it may
 // only be restarting.
 func Leave(ctx context.Context, headcount *client.Client, id string, force bool, progress io.Writer) error {
-	status, err := headcount.Cluster(ctx)
+	status, err := clusterStatus(ctx, headcount)
 	if err != nil {
 		return err
 	}
@@ -116,6 +116,26 @@ func Leave(ctx context.Context, headcount *client.Client, id string, force bool,
 	}
 }
 
+// clusterStatus asks another node if the one that answers is on its way out, and may thus miss what happens.
+func clusterStatus(ctx context.Context, headcount *client.Client) (client.ClusterStatus, error) {
+	status, err := headcount.Cluster(ctx)
+	if err != nil || status.AnsweredBy == "" || len(status.Nodes) == 0 || staysIn(status, status.AnsweredBy) {
+		return status, err
+	}
+	if headcount.Ready(ctx) == nil { // the client keeps to the node that was ready
+		return headcount.Cluster(ctx)
+	}
+	if nodeOf(status, status.AnsweredBy).ID == "" {
+		return status, fmt.Errorf("%s has left the cluster: give the URL of a node that stays", status.AnsweredBy)
+	}
+	return status, nil
+}
+
+func staysIn(status client.ClusterStatus, id string) bool {
+	n := nodeOf(status, id)
+	return n.ID != "" && n.State != "leaving"
+}
+
 func nodeOf(status client.ClusterStatus, id string) client.NodeStatus {
 	if i := slices.IndexFunc(status.Nodes, func(n client.NodeStatus) bool { return n.ID == id }); i >= 0 {
 		return status.Nodes[i]
@@ -126,7 +146,7 @@ func nodeOf(status client.ClusterStatus, id string) client.NodeStatus {
 // watchNode writes a line whenever the state of a node changes, until that is done.
 func watchNode(ctx context.Context, headcount *client.Client, id string, out io.Writer, isDone func(client.NodeStatus) (bool, error)) error {
 	for told := ""; ; time.Sleep(changeLookEvery) {
-		status, err := headcount.Cluster(ctx)
+		status, err := clusterStatus(ctx, headcount)
 		if err != nil {
 			return fmt.Errorf("the change goes on, see headcount status: %w", err)
 		}
