@@ -25,3 +25,15 @@ backup: {to: cluster.yml/backups}`
 	wantExit(t, "serve --check --node n1", exitOK, "not tried: the data directory")
 	wantExit(t, "serve --try --node n1", exitFailed, "the data directory: ", "PostgreSQL: ", "backup.to: ")
 }
+
+func TestCheckWarnsOfLikelyMistakes(t *testing.T) {
+	t.Chdir(t.TempDir())
+	setFileText(t, "cluster.yml", `
+nodes: [{id: n1, http: "127.0.0.1:8000", peer: "127.0.0.1:8010", gossip: "127.0.0.1:8020", data: "${DATA}/n1"}]
+backup: {to: ~/backups}
+postgres: {retention: 3m}`)
+	wantExit(t, "serve --check", exitOK, `n1 is "${DATA}/n1", which is taken literally`, `backup.to is "~/backups"`, "postgres.retention is 3m, and m means minutes: for months, write 90d")
+	if warnings := likelyMistakes(config.Default()); len(warnings) > 0 {
+		t.Errorf("the defaults get warnings: %q", warnings)
+	}
+}

@@ -3,10 +3,12 @@ package cli
 import (
 	"bytes"
 	"io/fs"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -152,6 +154,28 @@ func TestInitAddsNodes(t *testing.T) {
 	if _, err := certs.LoadIdentity("n4"); err != nil || strings.Join(hostsIn(certs.Node("n4")), " ") != "c lb localhost 127.0.0.1 ::1" {
 		t.Errorf("the certificate is for %q: %v", hostsIn(certs.Node("n4")), err)
 	}
+}
+
+func TestParallelAdditionsKeepEveryNode(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantExit(t, "init site n1=a:8000 --memory 0 --backup-to /b --no-postgres", exitOK, "wrote")
+	var runs sync.WaitGroup
+	for i := 2; i <= 6; i++ {
+		runs.Go(func() { wantExit(t, fmt.Sprintf("init --add site n%d=host%[1]d:8000", i), exitOK, "added to site") })
+	}
+	runs.Wait()
+	if c, err := config.Load("site/cluster.yml"); err != nil || len(c.Nodes) != 6 {
+		t.Errorf("%v, want six nodes in:\n%s", err, fileText(t, "site/cluster.yml"))
+	}
+}
+
+func TestDroppedNamesAndRepeatedTokensAreWarnedOf(t *testing.T) {
+	t.Chdir(t.TempDir())
+	wantExit(t, "init site n1=a:8000 --memory 0 --backup-to /b --no-postgres --host lb", exitOK, "wrote")
+	t.Chdir("site")
+	wantExit(t, "cert node n1 other", exitOK, "lacks names that the old one had: lb.")
+	wantExit(t, "token new --name app --role read --file mine.yml", exitOK, "")
+	wantExit(t, "token new --name app --role read --file mine.yml", exitOK, "already has a token named app")
 }
 
 func fileText(t *testing.T, path string) string {

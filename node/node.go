@@ -128,7 +128,7 @@ func (n *Node) assemble() (err error) {
 	n.topology = topology.New(topology.Options{
 		Self: o.Self, Zone: o.Zone, Founders: o.Founders, First: first, JoinAt: o.Join, VotersMax: o.VotersMax, Gossip: o.Gossip,
 		Dir: n.dir, Document: n.document, Life: &n.life, Clock: n.clock, Peers: n.peers, Groups: n.groups, Shards: local{n},
-		Fatal: o.Fatal, Logger: o.Logger,
+		OthersSuffice: n.handover.OthersSuffice, Fatal: o.Fatal, Logger: o.Logger,
 	})
 	replicas := &replica.Env{
 		Self: o.Self.ID, Raft: o.Raft, OutboxMemoryBytes: o.OutboxMemoryBytes, Schedule: n.currentSchedule,

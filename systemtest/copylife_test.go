@@ -76,16 +76,19 @@ func (s *site) awaitRefusedList(words string) {
 func (s *site) backUp() (restore func()) {
 	file := filepath.Join(s.t.TempDir(), "backup")
 	s.run("backup", "--to", file).Want(s.t, 0, "wrote")
-	return func() {
-		n := s.Nodes[0]
-		s.Kill(s.Running()...)
-		n.Data = s.t.TempDir()
-		s.Offline(n, "restore", file).Want(s.t, 0, "headcount dismiss webhooks-held")
-		s.Start(n)
-		s.WaitReady(n)
-		s.resync()
-		s.AwaitFinding(finding.WebhooksHeld, "")
-	}
+	return func() { s.rebuild(s.t.TempDir(), "restore", file) }
+}
+
+// rebuild ends the cluster, makes another by a command on a data directory, and resynchronizes that.
+func (s *site) rebuild(data string, command ...string) {
+	n := s.Nodes[0]
+	s.Kill(s.Running()...)
+	n.Data = data
+	s.Offline(n, command...).Want(s.t, 0, "headcount dismiss webhooks-held")
+	s.Start(n)
+	s.WaitReady(n)
+	s.resync()
+	s.AwaitFinding(finding.WebhooksHeld, "")
 }
 
 func (s *site) resync() {

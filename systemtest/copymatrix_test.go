@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 )
@@ -41,6 +42,23 @@ var databaseFaults = map[string]func(*life) (strike func()){
 	"empty": func(l *life) func() {
 		return func() { dropAll(l.t, l.database) }
 	},
+	"second-cluster": func(l *life) func() {
+		second := l.secondCluster()
+		secondClusters["restored"](l.site, second)
+		return func() {
+			second.StartAll()
+			second.intrude()
+		}
+	},
+	"second-disks": func(l *life) func() {
+		defer l.lists.Suspend()()
+		second := l.secondCluster()
+		l.copyDisk(second)
+		return func() {
+			second.StartAll()
+			second.intrude()
+		}
+	},
 	"by-hand": func(l *life) func() {
 		return func() {
 			postgres.Execute(l.t, l.database, `UPDATE users SET id = 'stranger' WHERE id = 'constant'`)
@@ -63,28 +81,60 @@ var clusterStates = map[string]func(*life) (enter func()){
 	"restored": func(l *life) func() {
 		restore := l.backUp()
 		return func() {
-			defer l.lists.Suspend()()
-			restore()
+			l.succeed(restore)
+			l.run("dismiss", string(finding.WebhooksHeld)).Want(l.t, 0, "")
+		}
+	},
+	"recovered": func(l *life) func() {
+		return func() {
+			l.succeed(func() { l.rebuild(l.copyOfDisk(), "recover", "--yes") })
+			l.run("dismiss", string(finding.WebhooksHeld)).Want(l.t, 0, "")
+		}
+	},
+	"from-postgres": func(l *life) func() {
+		return func() {
+			l.succeed(func() { l.rebuild(l.t.TempDir(), "restore", "--from", "postgres") })
+			follow.Watch(l.t, l.Nodes[0], "vip")
 			l.run("dismiss", string(finding.WebhooksHeld)).Want(l.t, 0, "")
 		}
 	},
 	"older-disks": func(l *life) func() {
-		n, older := l.Nodes[0], l.t.TempDir()
+		n := l.Nodes[0]
 		l.awaitEmptyOutboxes()
-		l.Kill(n)
-		if err := os.CopyFS(older, os.DirFS(n.Data)); err != nil {
-			l.t.Fatal(err)
-		}
+		older := l.copyOfDisk()
 		l.Start(n)
 		return func() {
-			defer l.lists.Suspend()()
-			l.Kill(n)
-			n.Data = older
-			l.Start(n)
-			l.AwaitFinding(finding.ResyncNeeded, "")
-			l.resync()
+			l.succeed(func() {
+				l.Kill(n)
+				n.Data = older
+				l.Start(n)
+				l.AwaitFinding(finding.ResyncNeeded, "")
+				l.resync()
+			})
 		}
 	},
+}
+
+// copyOfDisk kills the node, and returns a copy of its data directory.
+func (l *life) copyOfDisk() string {
+	dir := l.t.TempDir()
+	l.Kill(l.Nodes[0])
+	if err := os.CopyFS(dir, os.DirFS(l.Nodes[0].Data)); err != nil {
+		l.t.Fatal(err)
+	}
+	return dir
+}
+
+// succeed runs a recovery that gives the node another data directory. Then the old cluster starts again, at other addresses.
+func (l *life) succeed(recovery func()) {
+	defer l.lists.Suspend()()
+	l.awaitEmptyOutboxes()
+	old := l.secondCluster()
+	old.Nodes[0].Data = l.Nodes[0].Data
+	recovery()
+	old.StartAll()
+	old.intrude()
+	old.Kill(old.Nodes...) // a database that goes back to before the recovery is that cluster's again
 }
 
 // casesOf returns the pairs whose names match the regular expression in a variable. Without it, there are three by HEADCOUNT_SYSTEMTEST_CHAOS_SEED.

@@ -117,6 +117,10 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 	}
 	wantVersion(20)
 	c.AwaitNoFinding(finding.OlderNode)
+	stranger := harness.NewCluster(t, 1, harness.Settings{PostgresURL: database}) // the upgraded cluster owns its database
+	stranger.StartAll()
+	stranger.AwaitFinding(finding.PostgresTaken, "")
+	stranger.Kill(stranger.Nodes...)
 	c.Settings.Cluster = map[string]string{"replicas": "3"}
 	c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)
 	replace(c.Nodes[1], harness.Program)

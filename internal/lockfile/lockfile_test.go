@@ -58,3 +58,21 @@ func TestAMissingDirectoryIsNoTakenLock(t *testing.T) {
 		t.Errorf("%v, want %v", err, fs.ErrNotExist)
 	}
 }
+
+func TestAPlaceBelongsToOneFile(t *testing.T) {
+	placeOf := func(path string) int64 {
+		held, err := lockfile.Take(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		place := held.Place()
+		if err := held.Close(); err != nil {
+			t.Fatal(err)
+		}
+		return place
+	}
+	path := filepath.Join(t.TempDir(), "lock")
+	if first, again, other := placeOf(path), placeOf(path), placeOf(path+"-copy"); first <= 0 || again != first || other == first {
+		t.Errorf("a file has the places %d and %d, and another one %d", first, again, other)
+	}
+}

@@ -3,6 +3,7 @@
 //
 //	meter.go   measures the disk and the scheduler
 //	keeper.go  judges the node twice a second, and says what it has found
+//	others.go  says whether enough other nodes can take the clients
 //	act.go     hands over what the node leads, and gives elections the time that slow disks need
 //
 // Only the probe waits for the disk, and nothing here waits long for Raft's main loop, which may.
@@ -46,6 +47,7 @@ type Keeper struct {
 	Env
 	latest atomic.Pointer[verdict]
 	judged wait.Signal
+	ready  readyNodes
 
 	probing metric.Stopwatch
 	probed  atomic.Int64 // the shorter time of the last two probes of the disk
@@ -67,6 +69,7 @@ func New(env Env) *Keeper {
 func (k *Keeper) Judge(ctx context.Context) {
 	for ctx.Err() == nil {
 		delay, used := awaitInterval(ctx)
+		k.noteReadyNodes(time.Now())
 		others, roundTrip := k.hearFellows()
 		own := fitness.Signs{
 			Sync: k.syncTime(), Delay: delay, RoundTrip: roundTrip, NoPostgres: k.PostgresError() != nil,
@@ -129,22 +132,6 @@ func (k *Keeper) Unready() string {
 		return "this node is drained"
 	}
 	return "this node is slow: " + k.latest.Load().Why
-}
-
-// OthersSuffice reports whether a majority of the nodes that stay in the cluster are ready, and are neither slow, drained
-// nor joining. Such a node does not depend on others for its readiness, so they cannot all step back together.
-func (k *Keeper) OthersSuffice() bool {
-	staying, better := 0, 0
-	for id, node := range k.Document.Newest().Nodes {
-		if node.State == cluster.Leaving {
-			continue
-		}
-		staying++
-		if r, heard := k.Peers.Latest(id); heard && len(r.NotReady) == 0 && !k.isAvoided(id) {
-			better++
-		}
-	}
-	return 2*better > staying
 }
 
 func (k *Keeper) isAvoided(id string) bool {

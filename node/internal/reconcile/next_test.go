@@ -15,7 +15,7 @@ import (
 // TestScenarios runs the files in testdata. Their commands are:
 //
 //	group voters=(…) [nonvoters=(…)]       a group whose first voter has just been elected; all have caught up
-//	want voters=(…) [arriving=(…)] [revision=N] [unplaced]
+//	want voters=(…) [arriving=(…)] [leaving=(…)] [revision=N] [unplaced]
 //	                                       the document; the first voter is preferred
 //	node ID [behind] [kept=N] [backoff]    what the leader knows of a server from now on
 //	grade ID is=N                          its [fitness.Grade]
@@ -48,7 +48,7 @@ func (s *scenario) do(t *testing.T, d *datadriven.TestData) string {
 			s.view.Servers = append(s.view.Servers, Server{ID: id, Votes: slices.Contains(list("voters"), id), CaughtUp: true})
 		}
 	case "want":
-		s.want = Want{Voters: list("voters"), Arriving: list("arriving"), Preferred: list("voters")[0], KeepsCount: !d.HasArg("unplaced")}
+		s.want = Want{Voters: list("voters"), Arriving: list("arriving"), Leaving: list("leaving"), Preferred: list("voters")[0], KeepsCount: !d.HasArg("unplaced")}
 		d.MaybeScanArgs(t, "revision", &s.want.Revision)
 	case "node":
 		server := s.server(d.CmdArgs[0].Key)

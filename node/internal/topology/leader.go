@@ -19,6 +19,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 	if tp.group().Barrier(ctx) != nil {
 		return
 	}
+	tp.Logger.Info("leads", "group", groups.ClusterName)
 	var beside sync.WaitGroup
 	defer wait.For(&beside)
 	for _, duty := range duties {
@@ -26,6 +27,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 	}
 	servers := reconcile.New(tp.group(), tp.Self.ID, tp.Peers, tp.Logger.With("group", groups.ClusterName))
 	heard := make(map[string]time.Time)
+	tp.departures = nil
 	wait.Every(ctx, reconcile.Every, func() {
 		state := tp.Document.Applied()
 		if state.Birth == nil {
@@ -53,14 +55,15 @@ func (tp *Topology) try(ctx context.Context, c cluster.Command, what, key string
 }
 
 // advanceNode makes a joining node a member once it has its shards and votes, and removes a leaving one once it
-// has none. If that is this node, reconcile hands the leadership over, and the next leader removes it.
+// has neither shards nor clients. If that is this node, reconcile hands the leadership over, and the next leader removes it.
 func (tp *Topology) advanceNode(ctx context.Context, node cluster.Node, hasAll, hasNone bool) {
 	switch id := node.ID; {
 	case node.State == cluster.Joining && hasAll && slices.Contains(tp.group().Voters(), id):
 		failpoint.Reach(failpoint.JoinFilled, groups.ClusterName)
 		tp.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
-	case node.State == cluster.Leaving && hasNone && id != tp.Self.ID:
+	case node.State == cluster.Leaving && id != tp.Self.ID && tp.mayDepart(id, hasNone):
 		tp.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)
+		delete(tp.departures, id)
 	}
 }
 

@@ -65,6 +65,8 @@ type Options struct {
 	Fatal     func(error)
 	Logger    *slog.Logger
 
+	OthersSuffice func() bool // see [handover.Keeper.OthersSuffice]
+
 	Dir      *datadir.Dir
 	Document *document.Keeper
 	Life     *life.Cycle
@@ -80,6 +82,8 @@ type Topology struct {
 	Options
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	delay spreadDelay
+
+	departures departures // only the leader uses them
 
 	leaving   sync.Mutex // has each leave checked with those before it
 	recording sync.Mutex // keeps the end of a resync apart from [Topology.Record]

@@ -1,0 +1,210 @@
+package systemtest
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"headcount/internal/finding"
+	"headcount/internal/testenv"
+	"headcount/internal/testenv/bouncer"
+	"headcount/systemtest/internal/follow"
+	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
+)
+
+// secondCluster lays out a cluster of one node with the settings of a site, and thus its database and its webhook.
+func (s *site) secondCluster() *site {
+	return &site{harness.NewCluster(s.t, 1, s.Settings), s.t, s.database, s.crm}
+}
+
+// copyDisk gives the node of another site a copy of the data directory of this site's first node, which is killed for that.
+func (s *site) copyDisk(to *site) {
+	n := s.Nodes[0]
+	s.Kill(n)
+	if err := os.CopyFS(to.Nodes[0].Data, os.DirFS(n.Data)); err != nil {
+		s.t.Fatal(err)
+	}
+	s.Start(n)
+	s.WaitReady(n)
+}
+
+// secondClusters each give a node the data with which it becomes a second cluster beside a site.
+var secondClusters = map[string]func(first, second *site){
+	"new": func(_, _ *site) {},
+	"restored": func(first, second *site) {
+		file := filepath.Join(first.t.TempDir(), "backup")
+		first.run("backup", "--to", file).Want(first.t, 0, "wrote")
+		second.Offline(second.Nodes[0], "restore", file).Want(first.t, 0, "")
+	},
+	"from-postgres": func(_, second *site) {
+		second.Offline(second.Nodes[0], "restore", "--from", "postgres").Want(second.t, 0, "")
+	},
+	"recovered": func(first, second *site) {
+		first.copyDisk(second)
+		second.Offline(second.Nodes[0], "recover", "--yes").Want(first.t, 0, "")
+	},
+	"copied": (*site).copyDisk,
+}
+
+// intrude does what testers do to a cluster that is kept out, and wants all that needs the database refused.
+func (s *site) intrude() {
+	s.t.Helper()
+	if taken := s.AwaitFinding(finding.PostgresTaken, ""); !strings.Contains(taken.Message, "the cluster systemtest (incarnation ") {
+		s.t.Errorf("the finding does not name the owner: %s", taken.Message)
+	}
+	s.run("dismiss", string(finding.WebhooksHeld)) // only a restored cluster has that
+	s.await(http.MethodDelete, "/segments/vip", "", http.StatusOK, "")
+	s.put("vip", "30d", "intruder")
+	s.await(http.MethodGet, "/changes", "", http.StatusServiceUnavailable, "")
+	s.awaitRefusedList("another")
+	s.run("resync", "--dry-run").Want(s.t, 1, "belongs to")
+}
+
+// wantOwner wants a site to copy, list and send as if it were alone. Its segment vip has the members that sort before "z".
+func (s *site) wantOwner(resets int, members ...string) {
+	s.t.Helper()
+	s.put("vip", "30d", "z")
+	members = append(members, "z")
+	s.awaitMembers(members...)
+	s.crm.Await(resets, members...)
+	s.run("verify", "--dsn", s.database).Want(s.t, 0, " 0 different, 0 not decided")
+	s.AwaitNoFinding(finding.PostgresTaken)
+}
+
+func TestASecondClusterLeavesTheDatabaseAlone(t *testing.T) {
+	t.Parallel()
+	for name, prepare := range secondClusters {
+		t.Run(name, func(t *testing.T) {
+			harness.ParallelLight(t)
+			testSecondCluster(t, postgres.NewDatabase(t), prepare)
+		})
+	}
+}
+
+func TestASecondClusterBehindAPoolerWithARestrictedRole(t *testing.T) {
+	harness.ParallelLight(t)
+	testenv.Long(t, "needs PgBouncer")
+	testSecondCluster(t, bouncer.InTransactionMode(t, newAdministered(t).dsn, harness.FreePorts(t, 1)), secondClusters["restored"])
+}
+
+func testSecondCluster(t *testing.T, database string, prepare func(first, second *site)) {
+	first := startSite(t, harness.Settings{PostgresURL: database, Postgres: checkingAlways})
+	first.put("vip", "30d", "u1", "u2")
+	first.awaitClaim()
+	second := first.secondCluster()
+	prepare(first, second)
+	follow.Watch(t, first.Nodes[0], "later") // which the second cluster does not know
+	second.StartAll()
+	second.intrude()
+
+	first.Kill(first.Nodes...) // a cluster that has run beside the owner does not inherit from it
+	second.AwaitFindings(time.Minute, "the owner's silence", func(found []finding.Finding) bool {
+		return strings.Contains(strings.Join(finding.Texts(found), " "), "silent at present")
+	})
+	second.Restart(second.Nodes[0])
+	second.awaitRefusedList("another")
+	first.StartAll()
+	first.wantOwner(0, "u1", "u2")
+	if watches := postgres.Number(t, database, `SELECT count(segment) FROM headcount_watches`); watches != 2 || first.crm.Senders() != 1 {
+		t.Errorf("%d watches and %d senders, want 2 and 1", watches, first.crm.Senders())
+	}
+}
+
+// Each kind of successor begins while the old cluster is frozen, or has ended. Then the old cluster goes on.
+func TestAReplacedClusterStaysOut(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"restored", "from-postgres", "recovered", "copied"} {
+		t.Run(name, func(t *testing.T) {
+			harness.ParallelLight(t)
+			old := startSite(t, harness.Settings{Postgres: checkingAlways})
+			old.put("vip", "30d", "u1", "u2")
+			old.awaitClaim()
+			old.crm.Await(0, "u1", "u2")
+			next := old.secondCluster()
+			secondClusters[name](old, next)
+			old.Pause(old.Nodes[0])
+			next.StartAll()
+			next.WaitReady(next.Nodes...)
+			next.resync()
+			next.put("vip", "30d", "u3")
+			next.awaitMembers("u1", "u2", "u3")
+
+			old.Resume(old.Nodes[0])
+			old.intrude()
+			old.Restart(old.Nodes[0])
+			old.awaitRefusedList("another")
+			next.awaitMembers("u1", "u2", "u3")
+			next.run("verify", "--dsn", next.database).Want(t, 0, "3 equal")
+			next.AwaitNoFinding(finding.PostgresTaken)
+		})
+	}
+}
+
+func TestAnOperatorGivesTheDatabaseToAClusterThatWasKeptOut(t *testing.T) {
+	harness.ParallelLight(t)
+	old := startSite(t, harness.Settings{Postgres: checkingAlways})
+	old.put("vip", "30d", "u1")
+	old.awaitClaim()
+	next := old.secondCluster()
+	secondClusters["restored"](old, next)
+	next.StartAll()
+	next.AwaitFinding(finding.PostgresTaken, "")
+	next.run("resync").Want(t, 1, "that cluster is running")
+
+	old.Kill(old.Nodes...)
+	next.resync()
+	next.awaitMembers("u1")
+	next.AwaitNoFinding(finding.PostgresTaken)
+
+	next.Kill(next.Nodes...) // that was a mistake
+	old.StartAll()
+	old.AwaitFinding(finding.PostgresTaken, "")
+	old.run("dismiss", string(finding.PostgresTaken)).Want(t, 0, "")
+	old.put("vip", "30d", "u2")
+	old.awaitMembers("u1", "u2")
+	old.AwaitNoFinding(finding.PostgresTaken)
+}
+
+func TestANewClusterBesideEarlierRows(t *testing.T) {
+	t.Parallel()
+	for _, decision := range []string{"resync", "dismiss"} {
+		t.Run(decision, func(t *testing.T) {
+			harness.ParallelLight(t)
+			s := startSite(t, harness.Settings{})
+			s.put("vip", "30d", "u1")
+			s.awaitMembers("u1")
+			n := s.Nodes[0]
+			s.Kill(n)
+			n.Data = t.TempDir()
+			s.Offline(n, "restore", "missing.backup").Want(t, 1, "no such file")
+			s.Offline(n, "serve").Want(t, 1, "has not finished")
+
+			n.Data = t.TempDir() // as without its volume
+			s.Start(n)
+			s.WaitReady(n)
+			s.AwaitFinding(finding.ResyncNeeded, "")
+			s.put("other", "30d", "u2")
+			s.await(http.MethodGet, "/segments/other/users?consistency=linearizable", "", http.StatusOK, "u2")
+			s.Restart(n)
+			s.AwaitFinding(finding.ResyncNeeded, "")
+			const watches = `SELECT count(segment) FROM headcount_watches`
+			if postgres.Number(t, s.database, watches) != 1 {
+				t.Error("the earlier cluster's watch has ended")
+			}
+			if decision == "resync" {
+				s.resync()
+				s.awaitMembers("u1")
+			} else {
+				s.run("dismiss", string(finding.ResyncNeeded)).Want(t, 0, "")
+			}
+			s.AwaitNoFinding(finding.ResyncNeeded)
+			harness.Eventually(t, time.Minute, "the end of the watch", func() error {
+				return postgres.TryExecute(s.database, `SELECT 1 / (1 - (`+watches+`))`)
+			})
+		})
+	}
+}
