@@ -131,6 +131,7 @@ func (l *life) succeed(recovery func()) {
 	l.awaitEmptyOutboxes()
 	old := l.secondCluster()
 	old.Nodes[0].Data = l.Nodes[0].Data
+	l.separateFrom(old)
 	recovery()
 	old.StartAll()
 	old.intrude()

@@ -28,8 +28,16 @@ func (s *site) copyDisk(to *site) {
 	if err := os.CopyFS(to.Nodes[0].Data, os.DirFS(n.Data)); err != nil {
 		s.t.Fatal(err)
 	}
+	s.separateFrom(to)
 	s.Start(n)
 	s.WaitReady(n)
+}
+
+// separateFrom gives this site's node another peer address from its next start on, and the other site's node the present one.
+// A copy of the data directory then cannot reach this site, as in another network. Otherwise the copy would exit.
+func (s *site) separateFrom(other *site) {
+	a, b := s.Nodes[0], other.Nodes[0]
+	a.Peer, b.Peer = b.Peer, a.Peer
 }
 
 // secondClusters each give a node the data with which it becomes a second cluster beside a site.
@@ -138,7 +146,7 @@ func TestAReplacedClusterStaysOut(t *testing.T) {
 			old.Restart(old.Nodes[0])
 			old.awaitRefusedList("another")
 			next.awaitMembers("u1", "u2", "u3")
-			next.run("verify", "--dsn", next.database).Want(t, 0, "3 equal")
+			next.run("verify", "--dsn", next.database).Want(t, 0, " 0 different, 0 not decided")
 			next.AwaitNoFinding(finding.PostgresTaken)
 		})
 	}

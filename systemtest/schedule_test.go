@@ -68,6 +68,7 @@ var gateTests = harness.Suite{
 	TestPostgresSetBack,
 	TestResyncAfterARestore,
 	TestOutboxFull,
+	TestASecondClusterLeavesTheDatabaseAlone,
 	TestPageViewsEqualAPlainMap,
 	TestADatabaseFromBeforeAResyncHasAGap,
 	TestChangesAwaitARenewalInTheOutbox,
