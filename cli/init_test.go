@@ -174,8 +174,8 @@ func TestDroppedNamesAndRepeatedTokensAreWarnedOf(t *testing.T) {
 	wantExit(t, "init site n1=a:8000 --memory 0 --backup-to /b --no-postgres --host lb", exitOK, "wrote")
 	t.Chdir("site")
 	wantExit(t, "cert node n1 other", exitOK, "lacks names that the old one had: lb.")
-	wantExit(t, "token new --name app --role read --file mine.yml", exitOK, "")
-	wantExit(t, "token new --name app --role read --file mine.yml", exitOK, "already has a token named app")
+	wantExit(t, "token new --name app --role read --add-to mine.yml", exitOK, "")
+	wantExit(t, "token new --name app --role read --add-to mine.yml", exitOK, "already has a token named app")
 }
 
 func fileText(t *testing.T, path string) string {

@@ -187,7 +187,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 		f.follow(ctx, hangups, logger, func(now *inForce) {
 			ports.Update(now.tls)
 			server.SetPolicy(now.policy)
-			if now.failure == nil { // the node would not start with it; but a token that it revokes must not wait for that
+			if now.failure == nil { // otherwise the node would not start with these files
 				n.TakeFile(fileSettings(now.config, sink != nil))
 			}
 			if err := gossip.Encrypt(now.gossip); err != nil {

@@ -36,7 +36,7 @@ func (r *run) recoverCursor(ctx context.Context) error {
 	// acknowledgement must not be compared with an older cursor.
 	acked, dropped := r.outbox.Acked(), r.outbox.Dropped()
 	noteSetBack := func(ctx context.Context) error { return r.writer.NoteSetBack(ctx, acked, r.outbox.Reach) }
-	for _, step := range []func(context.Context) error{r.openCursor, noteSetBack, r.writer.Refresh, r.lookForOthers, r.lookForResync} {
+	for _, step := range []func(context.Context) error{r.openCursor, noteSetBack, r.writer.Refresh, r.lookForResync} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -96,23 +96,6 @@ func (r *run) lookForResync(ctx context.Context) error {
 		return err
 	}
 	return r.noteGap(ctx, r.writer.Cursor.Position(), index, `WITH gap AS (`+pglayout.SQLNoteGap+`)`+pglayout.SQLNoteResync)
-}
-
-// lookForOthers warns a cluster that copies here for the first time of another one's rows.
-func (r *run) lookForOthers(ctx context.Context) error {
-	if r.writer.Cursor.Position().At != 0 || r.outbox.Acked() != 0 || r.stream.Shard != 0 || len(r.heir.Forks) > 0 {
-		return nil
-	}
-	var others int
-	const sql = `SELECT count(DISTINCT incarnation) FROM headcount_cursor WHERE incarnation <> $1 AND updated_at > 'epoch'`
-	if err := r.sink.db.Get(ctx, database.SQL(sql, r.stream.Incarnation), &others); err != nil {
-		return fmt.Errorf("look for other clusters' cursors: %w", err)
-	}
-	if others > 0 {
-		r.logger.Warn("this database has the rows of another cluster, which this one does not count: "+
-			"run headcount resync, or empty the table users; see docs/POSTGRES.md", "clusters", others)
-	}
-	return nil
 }
 
 // errSetBackAgain: this cluster by itself is hardly the cause.

@@ -143,7 +143,12 @@ func Open(url string, o Options) (*Sink, error) {
 	}
 	s.seat = seat.New(s.health.Pool, o.Logger)
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
-	migrateFeed := func(ctx context.Context) error { return s.schema.Recheck(ctx, migrate.Feed) }
+	migrateFeed := func(ctx context.Context) error {
+		if err := s.awaitSeat(ctx); err != nil {
+			return err
+		}
+		return s.schema.Recheck(ctx, migrate.Feed)
+	}
 	if s.feed, err = feed.Open(url, feed.Options{Migrate: migrateFeed, Seat: s.seat, Keep: o.ChangesKeep, Dir: o.Dir, Budget: o.Budget, Logger: o.Logger}); err != nil {
 		s.health.Close()
 		pool.Close()

@@ -73,7 +73,7 @@
 //	HEADCOUNT_SYSTEMTEST_MEMBERS members of the segment that TestWholeLists empties (60000)
 //	HEADCOUNT_SYSTEMTEST_LINKS   how many of the ten links are cut in turn behind HAProxy (2)
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
-//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), TestUploadsEqualAPlainMap (4) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
+//	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), TestUploadsEqualAPlainMap (4), TestRandomChangesOfNodes (6) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
 //	HEADCOUNT_SYSTEMTEST_GATE    1: run only gateTests
 //	HEADCOUNT_RACE               1: build the command with the race detector

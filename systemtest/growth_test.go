@@ -112,7 +112,7 @@ func TestPostgresFollowsSplitsInOrder(t *testing.T) {
 	workload.VerifySettled(t, c.Nodes, true)
 	postgres.Execute(t, database, `create table users_then as table users; create table cursor_then as table headcount_cursor;
 		create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
-		create trigger refuse before update on headcount_cursor for each row when (new.shard = 0) execute function refuse()`)
+		create trigger refuse before update on headcount_cursor for each row when (new.shard = 0 and new.incarnation not like 'seat %') execute function refuse()`)
 	remove := func(url string) {
 		if got, err := harness.Send(t.Context(), harness.Request{Method: http.MethodDelete, URL: url}); err != nil || got.Status != http.StatusOK {
 			t.Fatal(got, err)

@@ -177,6 +177,39 @@ func TestAnOperatorGivesTheDatabaseToAClusterThatWasKeptOut(t *testing.T) {
 	old.AwaitNoFinding(finding.PostgresTaken)
 }
 
+func TestABootWithoutVolumesNeedsNoRepair(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{Postgres: checkingAlways})
+	s.put("vip", "30d", "u1")
+	s.awaitClaim()
+	n, volume := s.Nodes[0], s.Nodes[0].Data
+	s.Kill(n)
+	n.Data = t.TempDir()
+	s.Start(n)
+	s.AwaitFinding(finding.ResyncNeeded, "")
+	s.Kill(n)
+	n.Data = volume
+	s.Start(n)
+	s.wantOwner(0, "u1")
+}
+
+func TestAClusterThatIsKeptOutLeavesARestoreOfTheDatabaseAlone(t *testing.T) {
+	harness.ParallelLight(t)
+	first := startSite(t, harness.Settings{Postgres: checkingAlways})
+	first.put("vip", "30d", "u1")
+	first.awaitClaim()
+	dump, second := postgres.Script(t, first.database), first.secondCluster()
+	second.StartAll()
+	second.intrude()
+	postgres.LoadSlowly(t, first.database, dump, func(pause int) {
+		if pause == 0 {
+			first.AwaitFinding(finding.PostgresReplaced, "n1")
+			second.run("watch", "vip")
+		}
+	})
+	first.wantOwner(0, "u1")
+}
+
 func TestANewClusterBesideEarlierRows(t *testing.T) {
 	t.Parallel()
 	for _, decision := range []string{"resync", "dismiss"} {

@@ -1,6 +1,7 @@
 package pglayout
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -64,9 +65,12 @@ func (s Seat) Renew(ctx context.Context, tx pgx.Tx) (seated bool, err error) {
 	return tag.RowsAffected() > 0, err
 }
 
-// Take adds the seat, in place of one of the same node. The transaction must have called [ReadOccupancy].
+// Take adds the seat, in place of one of the same node, and drops those of nodes that are long gone. The transaction must have called [ReadOccupancy].
 func (s Seat) Take(ctx context.Context, tx pgx.Tx) error {
 	const sql = `
+WITH gone AS (
+    DELETE FROM headcount_cursor WHERE ` + sqlIsSeat + ` AND incarnation <> $1 AND updated_at < now() - ` + sqlSeatAge + ` - interval '1 day'
+)
 INSERT INTO headcount_cursor VALUES ($1, 0, $2, now() - ` + sqlSeatAge + `)
 ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = excluded.updated_at`
 	_, err := tx.Exec(ctx, sql, pgx.QueryExecModeExec, s.key(), s.Place)
@@ -77,10 +81,13 @@ ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_a
 type Occupancy struct {
 	Seats []Seat // the one that was renewed last comes first
 
-	Latest    string // the incarnation that has last renewed a seat or moved a cursor; "": none has
-	HasCopied bool   // the cluster has cursors there
-	// Signs change whenever a seat is renewed, or a cursor of another incarnation moves.
-	Signs string
+	// Latest is the incarnation that has the seats. Without seats, it is the one that has last moved a cursor, or "".
+	Latest    string
+	HasCursor bool // the cluster that looks has one
+	HasCopied bool // Latest has copied a write
+
+	Signs    string // change whenever a seat is renewed, or a cursor of another incarnation moves
+	OwnSigns string // change whenever a cursor of the cluster's own incarnation moves
 }
 
 // ReadOccupancy keeps other nodes from taking a seat until the transaction ends. With forUpdate, it also waits for the renewals
@@ -90,8 +97,8 @@ func ReadOccupancy(ctx context.Context, tx pgx.Tx, incarnation string, forUpdate
 		return o, err
 	}
 	sql := `
-SELECT incarnation, index, CASE WHEN ` + sqlIsSeat + ` THEN updated_at + ` + sqlSeatAge + ` ELSE updated_at END AS at
-FROM headcount_cursor WHERE ` + sqlIsSeat + ` OR ` + sqlIsCursor + ` ORDER BY at DESC, incarnation, shard`
+SELECT incarnation, index, updated_at FROM headcount_cursor WHERE ` + sqlIsSeat + ` OR ` + sqlIsCursor + `
+ORDER BY ` + sqlIsSeat + ` DESC, updated_at DESC, incarnation, shard`
 	if forUpdate {
 		sql += ` FOR UPDATE`
 	}
@@ -105,13 +112,12 @@ FROM headcount_cursor WHERE ` + sqlIsSeat + ` OR ` + sqlIsCursor + ` ORDER BY at
 			owner = words[1]
 			o.Seats = append(o.Seats, Seat{Incarnation: owner, Cluster: words[2], Node: words[3], Place: index})
 		}
-		if o.Latest == "" {
-			o.Latest = owner
-		}
-		if key == incarnation {
-			o.HasCopied = true
+		o.Latest = cmp.Or(o.Latest, owner)
+		o.HasCopied = o.HasCopied || key == o.Latest && index != 0
+		if sign := fmt.Sprintln(key, index, at.UnixMicro()); key == incarnation {
+			o.HasCursor, o.OwnSigns = true, o.OwnSigns+sign
 		} else {
-			o.Signs += fmt.Sprintln(key, index, at.UnixMicro())
+			o.Signs += sign
 		}
 		return nil
 	})

@@ -18,6 +18,7 @@ type contest struct {
 	still    int   // looks in a row at which nothing had changed
 	aliveAt  int64 // when a change was last seen, in the cluster's Unix seconds; 0: never
 	insisted bool  // a resync is waiting
+	isMixed  bool  // see [Cluster.MayHaveOlderNodes]
 }
 
 // look notes what the database shows now.
@@ -25,7 +26,7 @@ func (c *contest) look(o pglayout.Occupancy, now int64) {
 	switch {
 	case !c.looked:
 		c.still = 0
-	case o.Signs != c.last.Signs:
+	case c.differs(o):
 		c.still, c.aliveAt = 0, now
 	default:
 		c.still++
@@ -33,9 +34,14 @@ func (c *contest) look(o pglayout.Occupancy, now int64) {
 	c.last, c.looked = o, true
 }
 
-// isDisplaced reports whether another cluster has used the database after this one.
+// differs reports whether somebody else has used the database since the last look.
+func (c *contest) differs(o pglayout.Occupancy) bool {
+	return o.Signs != c.last.Signs || !c.isMixed && o.OwnSigns != c.last.OwnSigns
+}
+
+// isDisplaced reports whether another cluster has copied to the database after this one.
 func (c *contest) isDisplaced(own pglayout.Seat) bool {
-	return c.last.HasCopied && c.last.Latest != own.Incarnation
+	return c.last.HasCursor && c.last.Latest != own.Incarnation && c.last.HasCopied
 }
 
 // isBarred reports whether the database must not be taken over, even if its owner is still. record is that of the finding.
@@ -50,9 +56,9 @@ func (c *contest) isBarred(own pglayout.Seat, record *finding.Record) bool {
 	}
 }
 
-// isOwnAlready reports whether this cluster has copied there last, with a release that has no seats.
+// isOwnAlready reports whether this cluster copies there with nodes of a release that has no seats.
 func (c *contest) isOwnAlready(own pglayout.Seat) bool {
-	return len(c.last.Seats) == 0 && c.last.Latest == own.Incarnation
+	return c.isMixed && len(c.last.Seats) == 0 && c.last.Latest == own.Incarnation
 }
 
 // mayTakeOver reports whether the node may evict all others.

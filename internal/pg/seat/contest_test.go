@@ -11,13 +11,15 @@ import (
 func TestWhoMayTakeOver(t *testing.T) {
 	own := pglayout.Seat{Incarnation: "own", Place: 1}
 	seats := []pglayout.Seat{{Incarnation: "other", Place: 2}}
-	other, displacing := pglayout.Occupancy{Latest: "other", Seats: seats}, pglayout.Occupancy{Latest: "other", Seats: seats, HasCopied: true}
+	other, displacing := pglayout.Occupancy{Latest: "other", Seats: seats}, pglayout.Occupancy{Latest: "other", Seats: seats, HasCursor: true, HasCopied: true}
+	idle, released := pglayout.Occupancy{Latest: "other", Seats: seats, HasCursor: true}, pglayout.Occupancy{Latest: "own", HasCursor: true}
 	const seenAt = 100
 	for name, c := range map[string]struct {
 		database pglayout.Occupancy
-		looks    string // a letter for each: the other cluster is "a"live or "s"till, or the look "f"ails
+		looks    string // a letter for each: the other cluster is "a"live or "s"till, the "o"wn cursor moves, or the look "f"ails
 		record   *finding.Record
 		insists  bool
+		mixed    bool
 		want     bool
 	}{
 		"a successor":                    {database: other, looks: "ssssss", want: true},
@@ -31,12 +33,18 @@ func TestWhoMayTakeOver(t *testing.T) {
 		"displaced, with a resync":       {database: displacing, looks: "ssssss", insists: true},
 		"displaced and dismissed":        {database: displacing, looks: "sasssss", record: dismissedAt(seenAt), want: true},
 		"alive since the dismissal":      {database: other, looks: "sasssss", record: dismissedAt(seenAt - 1)},
-		"an upgrade":                     {database: pglayout.Occupancy{Latest: "own", HasCopied: true}, looks: "s", want: true},
+		"the other has copied nothing":   {database: idle, looks: "ssssss", want: true},
+		"a rolling upgrade":              {database: released, looks: "so", mixed: true, want: true},
+		"an upgrade of all nodes":        {database: released, looks: "ssssss", want: true},
+		"upgraded copies of the disks":   {database: released, looks: "ssossssss"},
 	} {
-		seen := contest{insisted: c.insists}
+		seen := contest{insisted: c.insists, isMixed: c.mixed}
 		for i, look := range c.looks {
-			if look == 'a' {
+			switch look {
+			case 'a':
 				c.database.Signs = fmt.Sprint(i)
+			case 'o':
+				c.database.OwnSigns = fmt.Sprint(i)
 			}
 			if seen.look(c.database, seenAt); look == 'f' {
 				seen.looked = false

@@ -27,8 +27,9 @@ const (
 	resyncWaitMax = 3 * stillLooks * lookEvery
 )
 
-// renewing does not wait for the disk or a standby: a renewal that is lost in a crash is made again.
-var renewing = pgurl.Tx{Settings: map[string]string{"synchronous_commit": "off"}}
+// renewing does not wait for the disk or a standby: a renewal that is lost in a crash is made again. Nor does it wait
+// long for a lock, because the checks of the database's health need the same connection.
+var renewing = pgurl.Tx{Settings: map[string]string{"synchronous_commit": "off", "lock_timeout": "500ms"}}
 
 // Cluster is what a [Keeper] needs of its node.
 type Cluster interface {
@@ -36,6 +37,8 @@ type Cluster interface {
 	Seat() pglayout.Seat
 	// Places returns those of this node and of the others that it hears, and whether these nodes are a majority.
 	Places() (places []int64, isMajority bool)
+	// MayHaveOlderNodes reports whether a node has not told its place, and may thus move cursors without a seat.
+	MayHaveOlderNodes() bool
 	// Record returns the cluster's record of [finding.PostgresTaken], or nil.
 	Record() *finding.Record
 	// Sync waits until Record includes all that the cluster has decided.
@@ -101,15 +104,21 @@ func (e *KeptOut) Error() string { return e.Finding.Message }
 // with a [*KeptOut] or an error of PostgreSQL.
 func (k *Keeper) Await(ctx context.Context) error {
 	for k != nil && k.Cluster != nil {
-		if seated, err := k.look(ctx); seated || err != nil {
-			return err
-		}
-		if f := k.keptOut.Load(); f != nil {
+		seated, err := k.look(ctx)
+		if f := k.keptOut.Load(); f != nil && (err == nil || !k.isDismissed()) { // nor may the caller create missing tables
 			return &KeptOut{*f}
+		}
+		if seated || err != nil {
+			return err
 		}
 		wait.Pause(ctx, lookEvery/4)
 	}
 	return nil
+}
+
+func (k *Keeper) isDismissed() bool {
+	record := k.Cluster.Record()
+	return record != nil && record.Dismissed
 }
 
 // Insist is [Keeper.Await] for a resync, with which an operator says that the other cluster has ended. So the node takes
@@ -166,7 +175,10 @@ func (k *Keeper) contend(ctx context.Context, tx pgx.Tx, own pglayout.Seat) (sea
 	isFellow := func(s pglayout.Seat) bool {
 		return s.Incarnation == own.Incarnation && slices.Contains(places, s.Place)
 	}
+	k.contest.isMixed = k.Cluster.MayHaveOlderNodes()
 	switch {
+	case o.Latest == "" && k.keptOut.Load() != nil && !k.isDismissed(): // the owner's database is being restored
+		k.contest.looked = false
 	case o.Latest == "" || slices.ContainsFunc(o.Seats, isFellow):
 		return true, own.Take(ctx, tx)
 	case !isMajority && len(o.Seats) > 0:
@@ -187,7 +199,7 @@ func (k *Keeper) takeOver(ctx context.Context, own pglayout.Seat) (seated bool, 
 	}
 	err = k.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error {
 		now, err := pglayout.ReadOccupancy(ctx, tx, own.Incarnation, !isOwn)
-		if seated = err == nil && now.Signs == before.Signs; !seated {
+		if seated = err == nil && !k.contest.differs(now); !seated {
 			return err
 		}
 		if !isOwn {

@@ -35,6 +35,9 @@ func (k *Keeper) noteReadyNodes(now time.Time) {
 
 // isFullyReady reports whether a node is ready whatever the others do: it is neither slow, drained, joining nor leaving.
 func (k *Keeper) isFullyReady(id string) bool {
+	if id == k.Self { // its own report depends on this answer
+		return k.Document.Newest().Nodes[id].State == cluster.Member && !k.isAvoided(id)
+	}
 	r, heard := k.Peers.Latest(id)
 	return heard && len(r.NotReady) == 0 && !k.isAvoided(id)
 }
