@@ -105,7 +105,7 @@ func checkBudget(c *config.Config) error {
 	const budgetMin = 1 << 20
 	o := node.Options{Shards: c.Cluster.Shards, QueueBytesMax: c.Write.QueueBytesMax, OutboxMemoryBytes: c.Postgres.OutboxMemoryBytes}
 	if limit := c.Write.MemoryBytesMax; limit > 0 && o.MemoryBudget(limit) < budgetMin {
-		return fmt.Errorf("write.memory_bytes_max is %d bytes, which leaves no memory for memberships: give it with a unit, such as 2GiB", limit)
+		return fmt.Errorf("write.memory_bytes_max is %d bytes, which leaves no memory for memberships: give far more, with a unit, such as 2GiB", limit)
 	}
 	return nil
 }

@@ -126,7 +126,7 @@ func Findings(s *cluster.State) []finding.Finding {
 	if len(s.Birth.Ancestors) == 0 {
 		f := finding.New(finding.ResyncNeeded, "this cluster is new, but its PostgreSQL has the rows of an earlier cluster, which it does not count")
 		return []finding.Finding{f.Advise("if a restore has failed or the nodes lack their volumes, stop them and repair that; " +
-			"to count those rows, run headcount resync; to do without them, run headcount dismiss resync-needed")}
+			"to count those rows, run headcount resync, or start over with restore --from postgres if there are suppressions; to do without them, run headcount dismiss resync-needed")}
 	}
 	return []finding.Finding{finding.New(finding.ResyncNeeded, "this cluster was restored or recovered, so it may lack later writes, and have users who were erased since")}
 }
