@@ -125,6 +125,7 @@ func TestResyncWhenOnlyPostgresIsLeft(t *testing.T) {
 	database, want := postgres.NewDatabase(t), workload.Model{}
 	old := harness.NewCluster(t, 1, harness.Settings{PostgresURL: database})
 	old.Offline(old.Nodes[0], "restore", "--from", "postgres").Want(t, 1, "no cluster has copied to this database")
+	old.Nodes[0].Data = t.TempDir() // it would not start from the other
 	old.StartAll()
 	workload.WriteMany(t, old.Nodes[0], "u", 300, want)
 	suppressed := suppressMany(t, old.Nodes[0], "u", want)

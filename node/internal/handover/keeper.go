@@ -61,6 +61,7 @@ type verdict struct {
 // New returns the Keeper of a fit node. Run [Keeper.ProbeDisk], [Keeper.Judge] and [Keeper.Act].
 func New(env Env) *Keeper {
 	k := &Keeper{Env: env}
+	k.ready.unreadyAt = map[string]time.Time{}
 	k.latest.Store(new(verdict))
 	return k
 }
