@@ -14,6 +14,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"headcount/internal/draft"
 )
 
 // Roles is a set of roles. No bit implies another: a request names every role that allows it.
@@ -97,8 +99,11 @@ func (t Token) Entry() string {
 	return fmt.Sprintf(`{name: %q, roles: [%s],%s hash: "sha256:%x"}`, t.Name, t.Roles, prefix, t.Hash)
 }
 
-// Covers reports whether a title is within the token's prefix.
+// Covers reports whether a title is within the token's prefix. A temporary segment counts as the one that it will replace.
 func (t *Token) Covers(title []byte) bool {
+	if t.Prefix != "" && draft.MayBeOne(title) {
+		return draft.Within(string(title), t.Prefix)
+	}
 	return len(title) >= len(t.Prefix) && string(title[:len(t.Prefix)]) == t.Prefix
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -15,6 +16,7 @@ import (
 	"headcount/api/internal/body"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/node"
 )
 
 // Policy says who is let in. The zero value: everybody but the pages of other sites.
@@ -121,13 +123,23 @@ func (x *exchange) admit() bool {
 	return false
 }
 
-// getToken tells the sender what it may do, so that the console offers no more.
+// getToken tells the sender what it may do, so that the console offers no more, and a dry run knows what would be refused.
 func (x *exchange) getToken() {
-	x.reply(http.StatusOK, encode.JSON(struct {
-		Name   string   `json:"name,omitempty"`
-		Roles  []string `json:"roles"`
-		Prefix string   `json:"prefix,omitempty"`
-	}{x.who.Name, strings.Split(x.who.Roles.String(), ", "), x.who.Prefix}))
+	reply := struct {
+		Name              string   `json:"name,omitempty"`
+		Roles             []string `json:"roles"`
+		Prefix            string   `json:"prefix,omitempty"`
+		LifetimeMax       int64    `json:"lifetimeMaxSeconds,omitempty"`
+		ProtectedSegments []string `json:"protectedSegments,omitempty"`
+	}{Name: x.who.Name, Roles: strings.Split(x.who.Roles.String(), ", "), Prefix: x.who.Prefix}
+	if x.who.Roles&(access.Write|access.Add) != 0 {
+		bounds := x.server.expiries()
+		reply.LifetimeMax = bounds.Latest - bounds.Now
+	}
+	if status, ok := x.server.reporter.Cluster().(node.Status); ok && x.who.MayRemove() {
+		reply.ProtectedSegments = slices.DeleteFunc(titlesOfSetting(status.Settings[protectedKey]), func(title string) bool { return !x.who.Covers([]byte(title)) })
+	}
+	x.reply(http.StatusOK, encode.JSON(reply))
 }
 
 // challenge sets the header that goes with 401.

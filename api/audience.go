@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"slices"
-	"strings"
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/decode"
@@ -12,6 +11,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 	"headcount/node"
 )
 
@@ -41,7 +41,7 @@ func (x *exchange) getAudienceSegments() {
 		if len(ranking) == limit {
 			break
 		}
-		if strings.HasPrefix(segment.Title, x.who.Prefix) && !slices.Contains(e.Titles, segment.Title) {
+		if draft.Within(segment.Title, x.who.Prefix) && !slices.Contains(e.Titles, segment.Title) {
 			ranking = append(ranking, segment)
 		}
 	}

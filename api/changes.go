@@ -12,8 +12,10 @@ import (
 
 	"headcount/api/fastpath"
 	"headcount/api/internal/body"
+	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/internal/draft"
 	"headcount/internal/pg/feed"
 	"headcount/internal/record"
 )
@@ -66,7 +68,11 @@ func (x *exchange) putWatch() {
 	if !ok {
 		return
 	}
-	if reason := record.CheckUse([]byte(title), false); reason != "" {
+	reason := record.CheckUse([]byte(title), false)
+	if draft.OwnerOf(title) != draft.Nobody {
+		reason = decode.ReasonDraft
+	}
+	if reason != "" {
 		x.problem(problem.BadRequest, "the segment in the path "+reason)
 		return
 	}

@@ -13,6 +13,8 @@ import (
 	"headcount/node"
 )
 
+const protectedKey = "write.protected_segments"
+
 // marshalStatus encodes what [Reporter.Cluster] has returned, without the titles that a token may not see.
 func marshalStatus(status any, who *access.Token) ([]byte, error) {
 	seesTitles := who.Roles&(access.Read|access.Members|access.Operate) != 0
@@ -37,7 +39,6 @@ func hideTitles(s node.Status, shown func(title string) bool) node.Status {
 	for i, text := range s.Placement {
 		s.Placement[i] = finding.Hide(text, s.PlacementSegments, shown)
 	}
-	const protectedKey = "write.protected_segments"
 	if list, ok := s.Settings[protectedKey]; ok {
 		s.Settings = maps.Clone(s.Settings)
 		s.Settings[protectedKey] = finding.Hide(list, titlesOfSetting(list), shown)

@@ -123,7 +123,7 @@ func (x *exchange) erase(ids [][]byte, suppressUntil int64, body func([]erasedUs
 	switch {
 	case err == nil && erased == len(ids):
 		x.reply(http.StatusOK, encode.JSON(body(users)))
-		if suppressUntil == 0 {
+		if suppressUntil < record.Never {
 			x.warn(x.exclusionWarning(users))
 		}
 	case erased == 0:
@@ -153,7 +153,7 @@ func (x *exchange) exclusionWarning(users []erasedUser) warning {
 			audience = fmt.Sprintf("the saved audience %q", name)
 		}
 		return warning{fmt.Sprintf("this has ended a membership in %q, which %s excludes, so a user who is added again may enter that audience: "+
-			"repeat the erasure with a suppression", user.Excluded, audience), true}
+			"repeat the erasure with a suppression that never ends", user.Excluded, audience), true}
 	}
 	return warning{}
 }

@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/valyala/fasthttp"
 
@@ -17,6 +16,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 	"headcount/internal/pg/memberlists"
 )
 
@@ -168,7 +168,7 @@ func (x *exchange) getCopy() {
 			reply.Stage = memberlists.Unavailable
 		}
 		reply.Quarantined = slices.DeleteFunc(all, func(q memberlists.Quarantined) bool {
-			return q.Segment != "" && !strings.HasPrefix(q.Segment, x.who.Prefix)
+			return q.Segment != "" && !draft.Within(q.Segment, x.who.Prefix)
 		})
 	}
 	x.reply(200, encode.JSON(reply))

@@ -11,6 +11,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
+	"headcount/internal/draft"
 	"headcount/node"
 )
 
@@ -59,7 +60,7 @@ func largest(all []node.SegmentCount, prefix string, limit int) (found []node.Se
 		if len(found) == limit {
 			break
 		}
-		if strings.HasPrefix(segment.Title, prefix) {
+		if draft.Within(segment.Title, prefix) {
 			found = append(found, segment)
 		}
 	}
@@ -113,7 +114,7 @@ func page(all []node.SegmentCount, prefix, tokenPrefix, after string, limit int)
 	last := "" // once a full page is found: its last title
 	for _, segment := range all {
 		title := segment.Title
-		if last != "" && title > last || title <= after || !strings.HasPrefix(title, prefix) || !strings.HasPrefix(title, tokenPrefix) {
+		if last != "" && title > last || title <= after || !strings.HasPrefix(title, prefix) || !draft.Within(title, tokenPrefix) {
 			continue
 		}
 		if found = append(found, segment); len(found) == 2*limit {

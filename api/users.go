@@ -175,10 +175,16 @@ func (x *exchange) deleteMembership() {
 	if !ok {
 		return
 	}
-	if segment, ok := x.title(1); ok {
-		x.write(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: segment})
-		if bytes.Equal(x.ctx.Response.Body(), encode.WriteReplies[fsm.Absent].Body) {
-			x.warn(x.warningOf(string(segment)))
-		}
+	segment, ok := x.title(1)
+	if !ok {
+		return
+	}
+	if reason := decode.CheckTitle(segment, true); reason != "" {
+		x.problem(problem.BadRequest, "the segment in the path "+reason)
+		return
+	}
+	x.write(fsm.Record{Op: fsm.OpDelete, ID: id, Segment: segment})
+	if bytes.Equal(x.ctx.Response.Body(), encode.WriteReplies[fsm.Absent].Body) {
+		x.warn(x.warningOf(string(segment)))
 	}
 }

@@ -75,6 +75,7 @@ func putCommand() *cobra.Command {
 			}
 			return statusOf(headcount.Put(ctx, client.Membership{ID: args[0], Segment: args[1], Expiry: expiry}))
 		})
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m, or never (default: the cluster's write.default_lifetime)")
 	c.Flags().StringVar(&at, "expires-at", "", "`instant` when it ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
 	return c
@@ -104,13 +105,6 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 }
 
 func statusOf(w client.Written, err error) (any, error) { return w.Status, err }
-
-func replaceCommand() *cobra.Command {
-	return ask("replace SEGMENT WITH", "atomically replace SEGMENT with the segment WITH, which is renamed to SEGMENT", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			return statusOf(headcount.Replace(ctx, args[0], args[1]))
-		})
-}
 
 func joinCommand() (c *cobra.Command) {
 	var old string

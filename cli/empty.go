@@ -21,12 +21,7 @@ func emptyCommand() (c *cobra.Command) {
 	var yes bool
 	c = ask("empty SEGMENT", "remove all users from a segment", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			uses := usesOf(ctx, headcount, args[0])
-			for _, use := range uses {
-				warn(c, use)
-			}
-			asks := len(uses) > 0 && !yes && isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr())
-			if asks && !confirmed(c, fmt.Sprintf("Remove all users from %q?", args[0])) {
+			if !mayEnd(c, usesOf(ctx, headcount, args[0]), yes, fmt.Sprintf("Remove all users from %q?", args[0])) {
 				return nil, errors.New("nothing was emptied")
 			}
 			return statusOf(headcount.Empty(ctx, args[0]))
@@ -36,11 +31,54 @@ func emptyCommand() (c *cobra.Command) {
 	return c
 }
 
+func replaceCommand() (c *cobra.Command) {
+	var yes bool
+	c = ask("replace SEGMENT WITH", "atomically give SEGMENT the members of the segment WITH, which is empty afterwards", client.Options{},
+		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
+			title, with := args[0], args[1]
+			if title != with {
+				if hasHistory(ctx, headcount, with) {
+					warn(c, fmt.Sprintf("the history of %q stays with that title, and %q keeps its own", with, title))
+				}
+				if !mayEnd(c, usesOf(ctx, headcount, with), yes, fmt.Sprintf("Move all users of %q to %q, and leave these behind?", with, title)) {
+					return nil, errors.New("nothing was replaced")
+				}
+			}
+			return statusOf(headcount.Replace(ctx, title, with))
+		})
+	c.Long = c.Short + "\n\nThe saved audiences, the watch and the history of WITH stay with that title, and the command names them.\n" +
+		"If an audience or a watch is among them, it asks on a terminal."
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	return c
+}
+
+// mayEnd warns of the uses of a segment that is to lose all its members. If there are any, it asks on a terminal.
+func mayEnd(c *cobra.Command, uses []string, yes bool, question string) bool {
+	for _, use := range uses {
+		warn(c, use)
+	}
+	asks := len(uses) > 0 && !yes && isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr())
+	return !asks || confirmed(c, question)
+}
+
+func hasHistory(ctx context.Context, headcount *client.Client, title string) bool {
+	if !hasMembers(ctx, headcount, title) {
+		return false
+	}
+	history, _ := headcount.History(ctx, title) // a warning must not make the command fail
+	return slices.ContainsFunc(history.Points, func(p client.Point) bool { return p.UsersCount > 0 })
+}
+
+// hasMembers is false also if the token lacks the role read.
+func hasMembers(ctx context.Context, headcount *client.Client, title string) bool {
+	first, _ := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable()) // unlike Count, it does not warn
+	return len(first) > 0 && first[0].Title == title
+}
+
 // usesOf says what depends on a segment, as far as the token may read that.
 func usesOf(ctx context.Context, headcount *client.Client, title string) (uses []string) {
-	first, _ := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable()) // unlike Count, it does not warn
-	if len(first) == 0 || first[0].Title != title {
-		return nil // the token lacks the role read, the emptying will fail too, or there is nothing to lose
+	if !hasMembers(ctx, headcount, title) {
+		return nil
 	}
 	audiences, _ := headcount.SavedAudiences(ctx, client.Linearizable()) // a warning must not make the command fail
 	for _, a := range audiences {

@@ -17,7 +17,7 @@ import (
 	"headcount/tools"
 )
 
-const suppressUsage = "`length` of time, such as 90d, for which new memberships of the user are ignored, or never for a suppression that never ends"
+const suppressUsage = "never, to ignore new memberships of the user for good, or a `length` of time, such as 90d, after which the user can be added again"
 
 // suppression reads --suppress. It returns 0 for none.
 func suppression(text string) (time.Duration, error) {
@@ -50,11 +50,11 @@ func rmCommand() (c *cobra.Command) {
 			case err != nil:
 			case suppress == "":
 				written, err = headcount.Erase(ctx, args[0])
-				if err == nil && written.Memberships == nil {
-					warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never")
-				}
 			default:
 				written, err = headcount.Suppress(ctx, args[0], length)
+			}
+			if err == nil && written.Memberships == nil && length != client.Forever {
+				warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never")
 			}
 			tellEnded(c, args[0], written.Memberships)
 			if err == nil && length > 0 && length < time.Hour {
@@ -62,6 +62,7 @@ func rmCommand() (c *cobra.Command) {
 			}
 			return written.Status, err
 		})
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Flags().StringVar(&suppress, "suppress", "", suppressUsage)
 	return c
 }
@@ -132,6 +133,7 @@ func eraseCommand() *cobra.Command {
 			return err
 		},
 	}
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Long = c.Short + "\n\n" + eraseHelp
 	f := c.Flags()
 	urlFlag(c, &o.URL, &o.As)

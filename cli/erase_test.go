@@ -86,9 +86,9 @@ func TestManyUsersAreErasedOnceEach(t *testing.T) {
 	if status, said := importText(t, "id\nstays\n"+list.String(), "--segment", "s", "--expires-in", "1d"); status != exitOK {
 		t.Fatal(said)
 	}
-	for _, length := range []string{"", "90"} {
+	for length, why := range map[string]string{"": "is empty", "90": "no unit"} {
 		status, said := runOnText(t, "erase", "id\nstays", "--suppress", length)
-		wantSaid(t, status, said, exitUsage, "no unit")
+		wantSaid(t, status, said, exitUsage, why)
 	}
 	status, said := runOnText(t, "erase", "id\n"+list.String()+list.String()+"u55OO\n", "--wait", "--json")
 	wantSaid(t, status, said, exitOK, `"users":5501,"memberships":5500,"withoutMemberships":1,"excluded":0,"postgres":"off","purgedBy":"`, "warning", `["u55OO"]`)

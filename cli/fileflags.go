@@ -25,6 +25,7 @@ type fileFlags struct {
 	sheet, orderBy, removeIf      string
 	where                         []tools.Condition
 	lowerCase, verbatim, remove   bool
+	allRecords                    bool
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
@@ -57,6 +58,7 @@ func (r *fileFlags) defineReading(f *pflag.FlagSet) {
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
+	f.BoolVar(&r.allRecords, "all-records", false, "all records are meant, although rows are hidden, or a column or a folder has different statuses")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
 }
@@ -76,6 +78,7 @@ func (r *fileFlags) addCondition(text string) error {
 func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
 	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(tools.Notes)}
 	s.Values = tools.Values{Instants: timeparse.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
+	s.AllRecords = r.allRecords
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
 			return nil, wrongUsage("--columns %q: name at most five, separated by commas: ID, segment, expiry, removal, lifetime", r.columns)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"headcount/config"
 	"headcount/internal/timeparse"
@@ -72,5 +73,30 @@ func zoneFlag(c *cobra.Command) func() (*time.Location, error) {
 			return nil, wrongUsage("--timezone %q is no time zone: write it like Europe/Berlin", *name)
 		}
 		return at, nil
+	}
+}
+
+// emptyFlags returns the names of the flags that were given an empty value, as by a variable that is not set. An empty --ca or
+// --cert is meant to override the environment.
+func emptyFlags(c *cobra.Command) (names []string) {
+	c.Flags().Visit(func(f *pflag.Flag) {
+		if f.Value.Type() == "string" && f.Value.String() == "" && f.Name != "ca" && f.Name != "cert" {
+			names = append(names, f.Name)
+		}
+	})
+	return names
+}
+
+// refuseEmptyFlags is for the commands whose effect without such a flag could not be undone.
+func refuseEmptyFlags(c *cobra.Command) error {
+	if names := emptyFlags(c); len(names) > 0 {
+		return wrongUsage("--%s is empty, so nothing was changed: give it a value, or leave it out", names[0])
+	}
+	return nil
+}
+
+func warnOfEmptyFlags(c *cobra.Command) {
+	for _, name := range emptyFlags(c) {
+		warn(c, "--"+name+" is empty, and has no effect")
 	}
 }

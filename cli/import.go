@@ -32,6 +32,12 @@ func importCommand() *cobra.Command {
 		Use: "import [FILE...]", Short: "post the memberships of a PostgreSQL table, or of files, folders and zip archives, also in S3",
 		RunE: func(c *cobra.Command, path []string) error {
 			o.Out = c.OutOrStdout()
+			if c.Flags().Changed("remove") || c.Flags().Changed("remove-if") {
+				if err := refuseEmptyFlags(c); err != nil {
+					return err
+				}
+			}
+			warnOfEmptyFlags(c)
 			return importUsers(c.Context(), o, flags, path)
 		},
 	}
@@ -44,6 +50,7 @@ func importCommand() *cobra.Command {
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
 	shrinkFlag(c, &o, "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%")
+	f.BoolVar(&o.Stream, "stream", false, "the input is a stream of new events: send each within a second, also if its user was erased since the import began")
 	f.BoolVar(&o.FullSpeed, "full-speed", false, "do not slow down to the rate of the copy in PostgreSQL, behind which other writes then wait")
 	f.BoolVar(&o.WaitForCopy, "wait-for-copy", false, "end only when PostgreSQL has all of it, so that the members can be listed")
 	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
@@ -70,6 +77,9 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	}
 	if o.Replace && o.State != "" {
 		return wrongUsage("--replace starts from the beginning after an interruption: leave out --state")
+	}
+	if o.Stream && (o.Replace || o.State != "") {
+		return wrongUsage("--stream takes events as they come, and --replace and --state a list that can be read again: leave one out")
 	}
 	if o.Replace && flags.file.orderBy != "" {
 		return wrongUsage("--replace takes a whole list, and --order-by events: leave one out")
@@ -109,7 +119,7 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		return err
 	}
 	var files *tools.Files
-	o.Segment = like.Segment
+	o.Segment, like.Stream = like.Segment, o.Stream
 	err = tools.OpenAndImport(ctx, o, func() (_ tools.Source, _ string, err error) {
 		if files, err = tools.OpenFiles(ctx, paths, *like); err != nil {
 			return nil, "", err

@@ -40,7 +40,7 @@ func TestChangeFiles(t *testing.T) {
 		{name: "Airbyte in Parquet", args: "--segment s --remove-if _ab_cdc_deleted_at", text: parquetOf(t, airbyteRow{"u1", 0}, airbyteRow{"u2", 1e12}), want: members{"s": "u1"}},
 		{name: "Debezium", args: "--remove-if __deleted", text: debezium, want: members{"s": "u1"}},
 		{name: "Debezium unmarked", text: debezium, says: []string{"warning", "--remove-if '__deleted'"}, want: members{"s": "u1 u2"}},
-		{name: "a misspelt mark", args: "--remove-if op=D", text: dms, status: exitFailed, says: []string{`did you mean "Op"`}},
+		{name: "a misspelt mark", args: "--remove-if _op=D", text: dms, status: exitFailed, says: []string{`did you mean "Op"`}},
 		{name: "a condition as in JavaScript", args: "--remove-if Op==D", text: dms, status: exitUsage},
 
 		{name: "capitals", args: "--segment s", text: "email\nAnn@Example.com", says: []string{"warning", "--lower-case"}, want: members{"s": "Ann@Example.com"}},
@@ -81,7 +81,7 @@ func TestTakingAFileOutOfASegment(t *testing.T) {
 	run("id\nann", "--remove --segment news --replace", exitUsage)
 	run("id\nann", "--remove --segment sports --dry-run", 0)
 	run("id,_fivetran_deleted\nbob,false", "--remove --segment news", exitFailed, "--remove-if")
-	run("id,expiry,status\nann,yesterday,unsubscribed\nnobody,,", "--remove --segment news", 0, "1 more were not there")
+	run("id,expiry,status\nann,yesterday,unsubscribed\nnobody,,bounced", "--remove --segment news", 0, "1 more were not there")
 	run("id,segment\nbob,sports", "--remove", 0)
 	run("id,segment\nbob,news\ncy,news\nann,sports", "--replace --expires-in 1d", 0, `left 1 segment unchanged that the input does not name, such as "overdue"`)
 	node.wantMembers(t, members{"news": "bob cy", "sports": "ann", "overdue": "di"})

@@ -224,13 +224,13 @@ func TestImportReadsRecordsAsTheAPIDoes(t *testing.T) {
 		imported.refused, _ = importRecords(t, c.text, c.firstLine, c.args...)
 		imported.expiries = node.takeExpiries(t, c.records)
 		dry, said := importRecords(t, c.text, c.firstLine, append(c.args, "--dry-run")...)
-		if len(api.refused) < 100 || len(api.expiries) < 100 || !strings.Contains(said, "more than 400 days ahead") {
+		if len(api.refused) < 100 || len(api.expiries) < 100 || !strings.Contains(said, "more than write.lifetime_max ahead") {
 			t.Fatalf("%d are refused, and there are %d memberships:\n%s", len(api.refused), len(api.expiries), said)
 		}
 		for i, r := range c.records {
 			byAPI, byImport, byDryRun := slices.Contains(api.refused, i), slices.Contains(imported.refused, i), slices.Contains(dry, i)
 			nothingToPost := r.far && r.values[record.KeySegments] == "[]"
-			if byImport != byAPI && !nothingToPost || byDryRun != byImport && !(r.far && byImport) {
+			if byImport != byAPI && !nothingToPost || byDryRun != byImport {
 				t.Errorf("%q: %.300s is refused by the API: %v, the import: %v, the dry run: %v", c.args, r.json(), byAPI, byImport, byDryRun)
 			}
 		}

@@ -41,6 +41,7 @@ func tokenCommand() *cobra.Command {
 			if err := config.CheckName(token.Name); err != nil {
 				return wrongUsage("--name %v", err)
 			}
+			warnOfEmptyFlags(c)
 			if hasTokenNamed(path, token.Name) {
 				warn(c, fmt.Sprintf("%s already has a token named %s: both work, and the audit log cannot tell them apart", path, token.Name))
 			}

@@ -10,6 +10,10 @@ type TokenInfo struct {
 	Name   string   `json:"name"` // "": the node uses no tokens
 	Roles  []string `json:"roles"`
 	Prefix string   `json:"prefix"` // of the titles that it may see or change
+
+	// What the node refuses of writes. Nodes before release 0.7.0 do not tell, nor do others to a token that may not write.
+	LifetimeMax       int64    `json:"lifetimeMaxSeconds"` // write.lifetime_max, in seconds
+	ProtectedSegments []string `json:"protectedSegments"`  // those that begin with Prefix
 }
 
 // TokenInfo asks a node what the client's token may do there.

@@ -163,12 +163,14 @@ func (n *Node) assemble() (err error) {
 		Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Checks: n.checks, Uploads: n.uploads, Logger: o.Logger,
 	}
 	n.resyncs = &resync.Runner{Env: resync.Env{
-		Database: o.Database, Seat: o.Seat, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
+		IsAdvised: func() bool { return finding.Has(n.health.Reported(n.document.Newest()), finding.ResyncNeeded) },
+		Database:  o.Database, Seat: o.Seat, QueueBytesMax: o.QueueBytesMax, ExplainStall: n.explainStall,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity,
 		Disks: n.disks, Checks: n.checks, Replacer: n.replacer, Logger: o.Logger,
 	}}
 	n.health = &health.Monitor{Env: health.Env{
-		Self: o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
+		Saved: n.audiences,
+		Self:  o.Self.ID, Started: n.started, Life: &n.life, Clock: n.clock, Dir: n.dir, Document: n.document, Peers: n.peers, Groups: n.groups,
 		Topology: n.topology, Shards: n.shards, Capacity: n.capacity, Resyncs: n.resyncs, Checks: n.checks, Replacer: n.replacer,
 		Disks: n.disks, Handover: n.handover, Logger: o.Logger,
 	}}
@@ -251,7 +253,7 @@ func (n *Node) run() {
 	for _, part := range []func(context.Context){
 		n.peers.Run, n.topology.Run, n.keepClock, n.keepPresence, n.keepCore, n.shards.Watch, n.capacity.Watch, n.capacity.Reclaim, n.capacity.FreeGarbage,
 		n.resyncs.Watch, n.health.WatchSetAside, n.health.WatchFindings, n.health.WatchVitals, n.announceVersion, n.audiences.Follow,
-		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections, n.disks.Watch, n.disks.Free,
+		n.handover.ProbeDisk, n.handover.Judge, n.handover.Act, n.shareConnections, n.disks.Watch, n.disks.Free, n.audiences.WatchExclusions,
 	} {
 		n.done.Go(func() { part(n.ctx) })
 	}

@@ -88,6 +88,9 @@ func (s *site) rebuild(data string, command ...string) {
 	s.Start(n)
 	s.WaitReady(n)
 	s.resync()
+	if found, err := harness.FindingsOf(n); err != nil || finding.Has(found, finding.ResyncNeeded) {
+		s.t.Errorf("right after a resync, the findings are %v: %v", found, err)
+	}
 	s.AwaitFinding(finding.WebhooksHeld, "")
 }
 
@@ -130,7 +133,7 @@ func TestACopyThatBeginsLateIsAGap(t *testing.T) {
 	s.awaitRefusedList("close the gap")
 	s.run("verify", "--close-gaps", "--dsn", s.database).Want(t, 1, "the gaps stay open")
 	s.put("vip", "never", "early")
-	s.run("verify", "--close-gaps", "--dsn", s.database).Want(t, 0, "closed 1 gap")
+	s.run("verify", "--close-gaps", "--dsn", s.database).Want(t, 0, "closed 1 gap\nwarning: suppressions cannot be compared")
 	s.awaitMembers("early")
 }
 

@@ -84,6 +84,8 @@ var gateTests = harness.Suite{
 	TestSuppressionsAndTheirLiftsSurviveAResync,
 	TestASuppressedIDThatIsSentAgainIsPurgedAgain,
 	TestAProtectedSegmentKeepsItsMembers,
+	TestADraftIsOnlyItsOwners,
+	TestASyncThatCannotAddTakesOutOptOuts,
 
 	// Imports.
 	TestUploadsEqualAPlainMap,

@@ -6,7 +6,8 @@ const optionsMax = 8;
 
 /**
  * titleField is a form that completes titles: an ARIA combobox whose list selects nothing by itself. Enter takes the
- * option that the arrow keys have reached, or else the text exactly as typed, so any title can be given.
+ * option that the arrow keys have reached, or else a sole completion. The button takes the text exactly as typed, so any
+ * title can be given.
  * @param {object} field
  * @param {string} field.id
  * @param {string} field.label
@@ -65,12 +66,23 @@ export function titleField({ id, label, action, offers, take }) {
     if (event.isComposing) return;
     if (event.key === "Escape") close();
     else if (event.key === "Enter" && active >= 0) choose(options[active].title);
+    else if (event.key === "Enter" && isName(input.value) && (list.ariaBusy || options.length === 1)) complete(input.value);
     else if (event.key === "ArrowDown" && list.hidden) suggest();
     else if (event.key === "ArrowDown") active = (active + 1) % options.length;
     else if (event.key === "ArrowUp" && !list.hidden) active = (active > 0 ? active : options.length) - 1;
     else return;
     event.preventDefault();
     draw();
+  }
+
+  /**
+   * complete takes the only title that contains a text, or else the text. It asks again, because the list may be that of an earlier text.
+   * @param {string} typed
+   */
+  async function complete(typed) {
+    clear();
+    const found = await titlesWith(typed, 2, new AbortController().signal).catch(() => []);
+    take(found.length === 1 ? found[0].title : typed);
   }
 
   /** @param {MouseEvent} event */
@@ -89,10 +101,14 @@ export function titleField({ id, label, action, offers, take }) {
 
   /** @param {string} title */
   function choose(title) {
+    clear();
+    take(title);
+  }
+
+  function clear() {
     input.value = "";
     input.setCustomValidity("");
     close();
-    take(title);
   }
 
   const element = h("form", { class: "title-field", onsubmit },

@@ -40,20 +40,49 @@ export function expressionOf({ all, any, none }) {
   return [...all.map(spelled), grouped, ...none.map((title) => "NOT " + spelled(title))].filter(Boolean).join(" AND ");
 }
 
+/** @type {(q: string) => string[]} */
+const wordsOf = (q) => q.match(/"(?:[^"\\]|\\.)*"|[()]|[^\s()"]+/g) ?? [];
+
+/** @type {(word: string) => string} */
+const titleOf = (word) => (word.startsWith('"') ? JSON.parse(word) : word);
+
+/**
+ * excludedIn returns the titles that stand under an odd number of NOTs. The cluster refuses an expression that is malformed.
+ * @param {string} q
+ */
+export function excludedIn(q) {
+  /** @type {Set<string>} */
+  const titles = new Set();
+  const around = [false]; // for each open parenthesis, whether it is negated
+  let negated = false; // the next title or parenthesis, within the innermost one
+  for (const word of wordsOf(q)) {
+    if (/^not$/i.test(word)) {
+      negated = !negated;
+      continue;
+    }
+    const excludes = negated !== !!around.at(-1);
+    if (word === "(") around.push(excludes);
+    else if (word === ")") around.pop();
+    else if (excludes && !/^(and|or)$/i.test(word)) titles.add(titleOf(word));
+    negated = false;
+  }
+  return [...titles];
+}
+
 /**
  * parsed returns the audience of a valid expression, unless the builder cannot hold it.
  * @param {string} q
  * @returns {Audience | undefined}
  */
 export function parsed(q) {
-  const words = q.match(/"(?:[^"\\]|\\.)*"|[()]|[^\s()"]+/g) ?? [];
+  const words = wordsOf(q);
   // The shape has a letter for each word: "a AND NOT b" is tANt.
   const shape = words.map((word) => (/^(and|or|not|[()])$/i.test(word) ? word[0].toUpperCase() : "t")).join("");
   if (!/^(t(Ot)+|(N?tA)*(N?t|\(t(Ot)*\))(AN?t)*)$/.test(shape)) return undefined;
   const state = new URLSearchParams();
   for (const [i, word] of words.entries()) {
     const group = shape[i - 1] === "N" ? "none" : shape[i - 1] === "O" || shape[i + 1] === "O" ? "any" : "all";
-    if (shape[i] === "t") state.append(group, word.startsWith('"') ? JSON.parse(word) : word);
+    if (shape[i] === "t") state.append(group, titleOf(word));
   }
   return audienceOf(state);
 }

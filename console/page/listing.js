@@ -1,11 +1,13 @@
 // Lists of user IDs. Each reads PostgreSQL and is in the audit log, so only a button asks for one.
 import { may, send, token } from "./api.js";
 import { failed, h, named, saveFile, show } from "./dom.js";
+import { confirmation, emptyExclusions } from "./exclusions.js";
 
 /** @typedef {import("./api.js").Options} Options */
 /** @typedef {import("./dom.js").Children} Children */
 
 const listSeconds = 86400; // the node ends a list that takes too long, and the user can cancel it
+const noFile = "No file was saved.";
 
 /**
  * listing has a button that shows some of a list, and two that download all of it.
@@ -16,26 +18,30 @@ const listSeconds = 86400; // the node ends a list that takes too long, and the 
  * @param {string} list.name of the file, without its ending
  * @param {(format: string) => string} list.path of the file
  * @param {() => object | undefined} [list.question]
+ * @param {() => string} [list.expression] of an audience whose users are listed
  * @param {(headers: Headers) => Children} list.remarks on the file
  */
-export function listing({ noun, label, some, name, path, question, remarks }) {
+export function listing({ noun, label, some, name, path, question, expression, remarks }) {
   /** @type {AbortController | undefined} */
   let asking;
 
   const buttons = [
     h("button", { name: "examples", onclick: () => run(`No ${noun} are shown.`, some) }, label),
     ...[["csv", "Download CSV"], ["spreadsheet", "Download for a spreadsheet"]].map(([format, label]) =>
-      h("button", { name: format, onclick: () => run("No file was saved.", (options) => download(format, options)) }, label)),
+      h("button", { name: format, onclick: () => run(noFile, (options) => downloadOrAsk(format, options)) }, label)),
   ];
   const progress = h("span", { class: "faint" });
   const waiting = h("div", { class: "actions", hidden: "" }, h("button", { name: "stop", onclick: () => asking?.abort() }, "Cancel"), progress);
   const result = h("div", { role: "status" });
+  const doubt = h("div", { role: "alert" });
 
   /** @type {(lack: string, list: (options: Options) => Promise<Children>) => Promise<void>} */
   async function run(lack, list) {
     if (asking) return;
     const { signal } = (asking = new AbortController());
     show(progress, "Asking…");
+    if (doubt.contains(document.activeElement)) buttons[0].focus();
+    show(doubt);
     show(result);
     markBusy();
     const explain = (/** @type {unknown} */ error) => (signal.aborted ? h("p", { class: "notice" }, "Cancelled. " + lack) : failed(error, lack));
@@ -48,6 +54,14 @@ export function listing({ noun, label, some, name, path, question, remarks }) {
     if (waiting.contains(document.activeElement)) buttons[0].focus();
     waiting.hidden = !asking;
     for (const button of buttons) button.ariaDisabled = `${!!asking}`;
+  }
+
+  /** @type {(format: string, options: Options) => Promise<Children>} */
+  async function downloadOrAsk(format, options) {
+    const empty = await emptyExclusions(expression?.() ?? "", options.signal);
+    if (empty.length === 0) return download(format, options);
+    doubt.append(confirmation(empty, noFile, "Download anyway", () => run(noFile, (options) => download(format, options))));
+    return [];
   }
 
   /**
@@ -66,11 +80,12 @@ export function listing({ noun, label, some, name, path, question, remarks }) {
 
   return {
     elements: may("members")
-      ? [h("small", {}, "User IDs are personal data: each listing is recorded in the audit log."), h("div", { class: "actions" }, buttons), waiting, result]
+      ? [h("small", {}, "User IDs are personal data: each listing is recorded in the audit log."), h("div", { class: "actions" }, buttons), waiting, doubt, result]
       : [h("small", {}, `User IDs are personal data: listing ${noun} needs `, token.get() ? "a token with the role members." : "tokens and the role members, or the setting http.member_lists.")],
     /** drop cancels a listing, and removes what was listed. */
     drop() {
       asking?.abort();
+      show(doubt);
       show(result);
     },
   };

@@ -29,6 +29,7 @@ export function memberList(path, name) {
     name,
     path: (format) => `${path}/users?format=${format}`,
     question: () => (path === "audience" ? { q } : undefined),
+    expression: () => q,
     remarks: (headers) => doubts(headers, warningIn(headers)),
   });
 

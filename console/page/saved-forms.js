@@ -3,6 +3,7 @@
 // have the user press Enter.
 import { Failure, hasStatus, send, writeSeconds } from "./api.js";
 import { failedWrite, h, instant, named } from "./dom.js";
+import { confirmation, emptyExclusions } from "./exclusions.js";
 import { checkName, described, pathOf, versionOf } from "./saved.js";
 
 /** @typedef {import("./saved.js").Version} Version */
@@ -45,6 +46,8 @@ function writeForm({ fields, name, content, was, done, cancel }) {
   const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)) }, fields,
     h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: () => submit.ariaDisabled || cancel() }, "Cancel") : []), outcome);
 
+  let confirmed = ""; // the expression whose empty exclusions the user has accepted
+
   /** @param {Version} [seen] */
   async function attempt(seen) {
     if (submit.ariaDisabled) return;
@@ -54,8 +57,12 @@ function writeForm({ fields, name, content, was, done, cancel }) {
     try {
       const target = name();
       const replaced = seen?.name === target ? seen : undefined; // the user may have typed another name since
-      const conflict = await write(target, content?.(replaced), replaced);
-      if (conflict) outcome.append(wayOn(conflict.theirs));
+      const wanted = content?.(replaced);
+      const q = wanted?.q ?? "";
+      const empty = q === confirmed ? [] : await emptyExclusions(q);
+      const conflict = empty.length ? undefined : await write(target, wanted, replaced);
+      if (empty.length) outcome.append(confirmation(empty, "Not saved.", "Save it anyway", () => ((confirmed = q), attempt(seen))));
+      else if (conflict) outcome.append(wayOn(conflict.theirs));
       else if (form.isConnected) done(target);
     } catch (error) {
       outcome.append(failedWrite(error, past));

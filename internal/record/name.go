@@ -8,7 +8,7 @@ const NameBytesMax = 128
 // The reasons for which a name is refused.
 const (
 	ReasonNameEmpty   = "is empty: use 1 to 128 bytes"
-	ReasonNameLong    = "is longer than 128 bytes: use a shorter one"
+	ReasonNameLong    = "is longer than 128 bytes: use a shorter one, such as a hash of it"
 	ReasonNameUTF8    = "is not valid UTF-8: send UTF-8"
 	ReasonNameControl = "holds a control character: remove it"
 	ReasonNameDots    = "must not be . or .., which clients remove from paths: use another name"

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 )
 
 // Audience is a definition with its parsed expression.
@@ -18,7 +19,7 @@ type Audience struct {
 
 // Within reports whether its name and all of its titles begin with a prefix.
 func (a *Audience) Within(prefix string) bool {
-	outside := func(name string) bool { return !strings.HasPrefix(name, prefix) }
+	outside := func(name string) bool { return !draft.Within(name, prefix) }
 	return prefix == "" || !outside(a.Name) && !slices.ContainsFunc(a.Expr.Titles, outside)
 }
 

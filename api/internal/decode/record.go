@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
 )
@@ -199,13 +200,24 @@ func (s *scanner) lifetime() int64 {
 	return seconds
 }
 
+// ReasonDraft refuses the title of a draft.
+const ReasonDraft = "is a temporary segment, which only its import or resync may use: name the segment that it will replace"
+
+// CheckTitle is [record.CheckUse] for a title.
+func CheckTitle(title []byte, remove bool) string {
+	if draft.MayBeOne(title) && draft.OwnerOf(string(title)) == draft.Upload {
+		return ReasonDraft
+	}
+	return record.CheckUse(title, remove)
+}
+
 // change returns what a record asks for. That of a list has no segment.
 func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, Fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment, Number: r.order, Window: window}
 	if reason := record.CheckUse(r.id, r.remove); reason != "" {
 		return change, Fault{record.KeyID, reason, r.idAt}
 	}
-	if reason := record.CheckUse(r.segment, r.remove); reason != "" {
+	if reason := CheckTitle(r.segment, r.remove); reason != "" {
 		return change, Fault{record.KeySegment, reason, r.segmentAt}
 	}
 	if r.remove {
@@ -233,7 +245,7 @@ func Change(text []byte, bounds record.Bounds, order Order, titles *[][]byte) (f
 	}
 	if r.listed && titles != nil {
 		for _, title := range *titles {
-			if reason := record.CheckUse(title, r.remove); reason != "" {
+			if reason := CheckTitle(title, r.remove); reason != "" {
 				return fsm.Record{}, Fault{fieldTitle, reason, r.segmentAt}
 			}
 		}

@@ -1,9 +1,8 @@
 package encode
 
 import (
-	"strings"
-
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/listing"
 	"headcount/node"
 )
@@ -32,7 +31,7 @@ func User(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
 	dst = append(dst, `,"segments":[`...)
 	empty := len(dst)
 	for _, m := range memberships {
-		if !strings.HasPrefix(m.Segment, prefix) {
+		if !draft.Within(m.Segment, prefix) {
 			continue
 		}
 		if len(dst) > empty {

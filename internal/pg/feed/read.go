@@ -83,7 +83,8 @@ const (
 SELECT stamp, number, stored, at, id, segment, what FROM headcount_changes AS c
 WHERE number > $3 AND number <= $4 AND coalesce(id, '') <> '' AND ` + sqlChosen + ` AND at >= $6
   AND $7 IN ('', CASE WHEN what IN ('entered', 'erased') THEN what ELSE 'left' END)`
-	sqlDiscreet = ` AND NOT EXISTS (SELECT FROM headcount_changes WHERE id = c.id AND what = 'erased' AND number >= c.number OFFSET 0)`
+	sqlDiscreet = ` AND NOT EXISTS (SELECT FROM headcount_changes WHERE id = c.id AND what = 'erased' AND number >= c.number OFFSET 0)
+  AND NOT EXISTS (SELECT FROM quarantine WHERE id = convert_to(c.id, 'UTF8') AND op = 'erase' OFFSET 0)`
 )
 
 func (s state) page(ctx context.Context, tx pgx.Tx, q Query, now int64) (p Page, err error) {

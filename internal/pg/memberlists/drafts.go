@@ -24,7 +24,7 @@ func (db *Database) Drafts(ctx context.Context) ([]string, error) {
 	}
 	sql := `SELECT title FROM (` + pglayout.SQLTitles + `) AS titles WHERE title LIKE '%.new-%'`
 	if hasChunks {
-		sql += ` UNION SELECT segment FROM headcount_drafts`
+		sql += ` UNION SELECT segment FROM headcount_drafts WHERE expiries IS NOT NULL` // the others only note who has left
 	}
 	rows, _ := tx.Query(ctx, sql, pgx.QueryExecModeExec) // the rows have the error too
 	titles, err := pgx.CollectRows(rows, pgx.RowTo[string])

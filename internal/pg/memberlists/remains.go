@@ -2,6 +2,7 @@ package memberlists
 
 import (
 	"context"
+	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
 
@@ -17,8 +18,8 @@ type Remains struct {
 
 const (
 	sqlRemaining = `
-SELECT id FROM users WHERE id = ANY ($1::text[])
-UNION SELECT convert_from(id, 'UTF8') FROM quarantine WHERE id = ANY ($2::bytea[])`
+SELECT convert_to(id, 'UTF8') FROM users WHERE id = ANY ($1::text[])
+UNION SELECT id FROM quarantine WHERE id = ANY ($2::bytea[])`
 
 	// A user who has left a draft is noted there until the scrub has removed both the member and the note.
 	sqlAwaitsScrub = `
@@ -37,17 +38,42 @@ func (db *Database) Remains(ctx context.Context, ids [][]byte) (Remains, error) 
 		return Remains{}, err
 	}
 	defer pgurl.End(tx.Rollback)
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = string(id)
+	names, err := storable(ctx, tx, ids)
+	if err != nil {
+		return Remains{}, err
 	}
 	if waits, err := awaitsScrub(ctx, tx, names); waits || err != nil {
 		return Remains{Stage: Changing}, err
 	}
 	rows, _ := tx.Query(ctx, sqlRemaining, pgx.QueryExecModeExec, names, ids) // the rows have the error too
-	remaining, err := pgx.CollectRows(rows, pgx.RowTo[string])
+	remaining, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (string, error) {
+		id, err := pgx.RowTo[[]byte](row)
+		return string(id), err
+	})
 	return Remains{Stage: Copied, IDs: remaining}, err
 }
+
+// storable returns the IDs that the database's encoding has. The others have no rows, and would fail a statement.
+func storable(ctx context.Context, tx pgx.Tx, ids [][]byte) (names []string, _ error) {
+	isUTF8 := tx.Conn().PgConn().ParameterStatus("server_encoding") == "UTF8"
+	for _, id := range ids {
+		var err error
+		if !isUTF8 && utf8.RuneCount(id) < len(id) {
+			err = pgx.BeginFunc(ctx, tx, func(tx pgx.Tx) error {
+				_, err := tx.Exec(ctx, `SELECT $1::text`, pgx.QueryExecModeExec, string(id))
+				return err
+			})
+		}
+		if err == nil {
+			names = append(names, string(id))
+		} else if !hasState(err, untranslatable) {
+			return nil, err
+		}
+	}
+	return names, nil
+}
+
+const untranslatable = "22P05"
 
 func awaitsScrub(ctx context.Context, tx pgx.Tx, ids []string) (waits bool, _ error) {
 	var hasDrafts bool

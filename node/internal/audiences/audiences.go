@@ -1,5 +1,6 @@
 // Package audiences keeps the saved audiences of a cluster: change.go writes their definitions to the document, pass.go
-// counts them on the leader of shard 0, and latest.go brings the counts to every node. See docs/design/SAVED_AUDIENCES.md.
+// counts them on the leader of shard 0, latest.go brings the counts to every node, and exclusions.go notices empty opt-out lists.
+// See docs/design/SAVED_AUDIENCES.md.
 package audiences
 
 import (
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"headcount/internal/errcode"
+	"headcount/internal/finding"
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -26,7 +28,8 @@ type Keeper struct {
 
 	changing chan struct{} // holds an element while this node changes a definition
 	latest   atomic.Pointer[latest]
-	worked   atomic.Int64 // nanoseconds, by the passes of this node
+	found    atomic.Pointer[[]finding.Finding] // see [Keeper.WatchExclusions]
+	worked   atomic.Int64                      // nanoseconds, by the passes of this node
 
 	lastSync struct {
 		sync.Mutex

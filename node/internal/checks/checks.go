@@ -36,6 +36,10 @@ const (
 	rest       = 9                // times as long as a step of a check has taken
 	backlogMax = 20_000           // rows, two ordinary flushes: with more, the copy needs all that PostgreSQL can do
 
+	// The bounds of the wait for a segment that is being emptied or replaced.
+	changingMin = 15 * time.Second
+	changingMax = time.Hour
+
 	noticeMax = 2 * time.Second // for which a list waits until the document has what it has found
 
 )
@@ -117,7 +121,8 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 		k.Document.Until(ctx, func() bool { return k.Document.Newest().Copy.Asks != s.Copy.Asks })
 	})
 	began, log := time.Now(), ratelog.New(k.Logger)
-	var logWait sync.Once
+	var waitingSince time.Time // for segments that are being emptied or replaced
+	leavesOut := false
 	result, err := compare.Run(ctx, compare.Options{
 		Cluster: own{k}, Table: &compare.Copy{Start: k.Database.Start, Incarnation: s.Birth.Incarnation}, Rounds: 2, Wait: patience, Rest: rest,
 		Busy: func() bool { return r.Machine.Stats().OutboxRows*int64(len(s.Shards)) > backlogMax }, // shards are much alike
@@ -131,15 +136,18 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 			if found.Titles(compare.Different) != nil {
 				return false // a segment that is replaced all the time must not hide a difference in another
 			}
-			logWait.Do(func() {
+			if waitingSince.IsZero() {
+				waitingSince = time.Now()
 				k.Logger.Info("the check of the copy in PostgreSQL waits for segments that are being emptied or replaced", "segments", finding.Titles(found.Titles(compare.Undecided)).String())
-			})
-			return true
+			}
+			// Each replacement rewrites all rows that differ, and awaitCopy sees that it arrives. So such a segment needs no comparison.
+			leavesOut = time.Since(waitingSince) > min(changingMax, max(k.Every, changingMin))
+			return !leavesOut
 		},
 	})
 	differing, undecided := result.Titles(compare.Different), result.Titles(compare.Undecided)
-	if err == nil && len(undecided) > 0 && len(differing) == 0 {
-		err = fmt.Errorf("segments such as %s are being replaced all the time", finding.Titles(undecided[:1]))
+	if err == nil && len(undecided) > 0 && len(differing) == 0 && !leavesOut {
+		err = fmt.Errorf("segments such as %s could not be compared", finding.Titles(undecided[:1]))
 	}
 	if err != nil {
 		return err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
@@ -48,6 +49,7 @@ type Env struct {
 	Resyncs  *resync.Runner
 	Replacer *replace.Replacer
 	Checks   *checks.Checker
+	Saved    *audiences.Keeper
 	Logger   *slog.Logger
 }
 

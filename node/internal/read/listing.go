@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"strings"
 	"time"
 
+	"headcount/internal/draft"
 	"headcount/internal/listing"
 )
 
@@ -54,7 +54,7 @@ func matches(all []SegmentCount, q listing.Query, page *listing.Page) iter.Seq[l
 	return func(yield func(listing.Row) bool) {
 		search := listing.NewSearch(q.Search)
 		for _, s := range all {
-			if !strings.HasPrefix(s.Title, q.Prefix) {
+			if !draft.Within(s.Title, q.Prefix) {
 				continue
 			}
 			if page.Total++; search.Match(s.Title) == listing.NoMatch {

@@ -7,12 +7,12 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/draft"
 	"headcount/internal/pg/compare"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -66,7 +66,7 @@ var usersQuery = query[usersOf, userRows]{peers.KindUsers, lookupTimeout, func(c
 		if err := cmp.Or(err, ctx.Err()); err != nil {
 			return nil, err
 		}
-		held := slices.DeleteFunc(all, func(m fsm.Membership) bool { return !strings.HasPrefix(m.Segment, q.Prefix) })
+		held := slices.DeleteFunc(all, func(m fsm.Membership) bool { return !draft.Within(m.Segment, q.Prefix) })
 		if q.Prefix != "" {
 			held = append([]fsm.Membership(nil), held...) // so that the memory of the others is freed
 		}

@@ -32,11 +32,40 @@ func (t *transaction) bisectRows(ctx context.Context, e batch.Effect) error {
 		return err
 	}
 	for _, r := range e.InOrder() {
-		if err := t.bisect(ctx, r, t.w.RowsMax()); err != nil {
+		err := t.bisect(ctx, r, t.w.RowsMax())
+		if err == nil && r.Op == fsm.OpErase { // before the puts, which are later writes
+			err = t.eraseFromDrafts(ctx)
+		}
+		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// sqlEraseFromDrafts may also match a title that only looks like that of a draft, which does no harm.
+const sqlEraseFromDrafts = `DELETE FROM users WHERE id = ANY ($1::text[]) AND segment ~ '\.new-[A-Z2-7]{16}$'`
+
+// eraseFromDrafts takes the users whose erasures were refused out of the drafts at least. A replacement would otherwise make
+// them members again, and tell the feed.
+func (t *transaction) eraseFromDrafts(ctx context.Context) error {
+	var ids []string
+	for _, row := range t.refused {
+		if row.Op == fsm.OpErase {
+			ids = append(ids, row.IDs[0])
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	t.pending.Queue(`SAVEPOINT attempt`)
+	t.pending.Queue(sqlEraseFromDrafts, ids)
+	t.pending.Queue(`RELEASE SAVEPOINT attempt`)
+	err := t.send(ctx)
+	if _, refused := database.Refusal(err); refused {
+		return t.undo(ctx)
+	}
+	return err
 }
 
 func (t *transaction) bisect(ctx context.Context, r batch.Rows, pieceRows int) error {

@@ -15,6 +15,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 	"headcount/internal/finding"
 	"headcount/internal/legacy"
 	"headcount/internal/pg/memberlists"
@@ -70,6 +71,9 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 	expression, err := audience.Parse(o.Expression)
 	if err != nil {
 		return fmt.Errorf("reading the expression: %w", err)
+	}
+	if slices.ContainsFunc(expression.Titles, draft.OfClient) {
+		return errors.New("the temporary segment of an import cannot be exported: export the segment once the import has replaced it")
 	}
 	database, err := pgurl.Connect(ctx, o.DSN)
 	if err != nil {

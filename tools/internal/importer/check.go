@@ -1,9 +1,12 @@
 package importer
 
 import (
+	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"headcount/client"
 	"headcount/internal/errcode"
 	"headcount/internal/record"
 	"headcount/tools/internal/source"
@@ -27,6 +30,9 @@ func (m *importer) check(f *source.Found) {
 	m.passOn(f)
 	if source.CheckNames(f); f.Problem == "" {
 		m.trimmed += f.Trimmed
+		if f.Remove && len(m.removedIn) < removedInMax && !slices.Contains(m.removedIn, f.Segment) {
+			m.removedIn = append(m.removedIn, f.Segment)
+		}
 		if f.Expiry == 0 && !f.Remove {
 			m.noExpiry++
 		}
@@ -34,6 +40,18 @@ func (m *importer) check(f *source.Found) {
 			m.permanent++
 		} else {
 			m.checkFar(f)
+		}
+	}
+}
+
+// removedInMax is how many titles of removals are looked up.
+const removedInMax = 20
+
+// warnOfEmptySegments names the segments whose titles may be misspelled, if removals have found nobody.
+func (m *importer) warnOfEmptySegments(ctx context.Context) {
+	for i := 0; i < len(m.removedIn) && m.total.Absent > 0; i++ {
+		if count, err := m.headcount.Count(ctx, m.removedIn[i], client.AtLeast(m.total.Version)); err == nil && count == 0 { // the token may lack the role read
+			m.say("warning: the segment %q has no members: unless that is expected, check the spelling and the case", m.removedIn[i])
 		}
 	}
 }

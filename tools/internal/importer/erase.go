@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -59,6 +60,10 @@ func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 		return nil, fmt.Errorf("%w; nobody was erased", err)
 	}
 	if o.DryRun {
+		limits, err := askLimits(ctx, o.Options, "write")
+		if err = cmp.Or(err, limits.checkErasure(o.Suppress)); err != nil {
+			return nil, err
+		}
 		m.say("dry run: the users of %s would be erased", m.counted(m.read))
 		return nil, nil
 	}

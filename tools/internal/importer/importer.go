@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"strconv"
+	"sync"
 	"time"
 
 	"headcount/client"
@@ -39,6 +40,9 @@ type Options struct {
 
 	// Segment is a title that the source is known to have. With Replace, writes to it stand even before its first record is read.
 	Segment string
+
+	// Stream has each record count as of when it is read, and not as of the import's beginning. Not with Replace or State.
+	Stream bool
 
 	FullSpeed   bool // it does not wait for the copy in PostgreSQL to keep up
 	WaitForCopy bool // it ends only when member lists have all of it
@@ -103,6 +107,11 @@ func (m *importer) postAll(ctx context.Context) (err error) {
 	if m.o.Replace {
 		return m.replace(ctx)
 	}
+	if files, ok := m.o.From.(*source.Files); ok && !m.resumed {
+		if err := files.FindDoubt(ctx); err != nil {
+			return fmt.Errorf("%w; nothing was imported", m.o.named(err))
+		}
+	}
 	return m.add(ctx)
 }
 
@@ -142,7 +151,10 @@ func (m *importer) add(ctx context.Context) error {
 		}
 		return result, err
 	}}
-	err := m.window.close(m.readAll(reading, "importing", m.window.add))
+	stopSending := m.sendInTime(reading)
+	err := m.readAll(reading, "importing", m.window.add)
+	stopSending()
+	err = m.window.close(err)
 	var unsettled error
 	if err == nil {
 		unsettled = m.headcount.Settle(ctx) // or a request that was given up could undo what follows the import
@@ -158,6 +170,7 @@ func (m *importer) add(ctx context.Context) error {
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
 	if m.answered {
+		m.warnOfEmptySegments(ctx)
 		if err := m.tellLater(ctx); err != nil && unsettled == nil {
 			unsettled = fmt.Errorf("all records were acknowledged, but import them again if the cluster was restored meanwhile: %w", err)
 		}
@@ -203,7 +216,7 @@ func openRefusals(path string, continues bool) (*os.File, error) {
 	return file, nil
 }
 
-// importer is the state of one import. It is used by one goroutine, but for [importer.post].
+// importer is the state of one import. It is used by one goroutine at a time, but for [importer.post].
 type importer struct {
 	*output
 	o         Options
@@ -218,12 +231,18 @@ type importer struct {
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
 	resumed bool            // an earlier run has written some of the records
 
+	turn       sync.Mutex // of a stream's reader and of [importer.sendInTime]
+	superseded sync.Once  // see [importer.warnOfSuperseded]
+	removedIn  []string   // the first titles of removals
+
 	lease   *lease
 	window  window
 	pace    pace
 	total   client.BulkResult
 	read    int64 // records, refused ones included
 	refused int64 // by this import, and by those that it continues
+
+	limits limits // only of a dry run
 
 	answered bool // a node has answered
 	erases   bool // its records are users: see [Erase]
@@ -236,6 +255,10 @@ func (m *importer) readAll(ctx context.Context, doing string, take func(*source.
 	m.show(m.newBar(ctx, doing), m.pace.describe)
 	f := new(source.Found) // one for all, since it escapes
 	return source.ReadLabelled(ctx, m.o.From, m.state.Mark, func(found source.Found) error {
+		if m.o.Stream {
+			m.turn.Lock()
+			defer m.turn.Unlock()
+		}
 		if !m.answered { // only now, so that a file that cannot be read needs no cluster
 			if err := m.awaitUpload(); err != nil {
 				return err

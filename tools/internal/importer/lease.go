@@ -76,8 +76,9 @@ func hasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, problem.Status)
 }
 
+// beginUpload returns nil for a stream.
 func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upload, error) {
-	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil || m.o.Stream {
 		return nil, err
 	}
 	if resumed != "" {
@@ -190,6 +191,9 @@ func (m *importer) tellLater(ctx context.Context) error {
 
 // writeAll writes within the upload, if there is one. Several goroutines may call it.
 func (m *importer) writeAll(ctx context.Context, changes iter.Seq[client.Change]) (client.BulkResult, error) {
+	if m.isStream() {
+		return m.headcount.WriteAll(ctx, changes)
+	}
 	if m.lease.upload != nil {
 		return m.lease.upload.WriteAll(ctx, changes)
 	}

@@ -97,7 +97,7 @@ func (m *importer) remarks() {
 	if m.permanent > 0 {
 		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))
 	}
-	if m.far > 0 && (m.o.DryRun || m.farRefused) {
+	if m.far > 0 && (m.o.DryRun && !m.limits.areKnown() || m.farRefused) {
 		fmt.Fprintf(m.output, "warning: the expiry of %s is more than 400 days ahead, first in %s (%s): a cluster refuses that unless write.lifetime_max is raised; for a file, --cap-expiry 365d shortens it\n",
 			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}
@@ -113,8 +113,8 @@ const defaultSegmentsMax = 10_000
 // dryRunShown is how many memberships a dry run prints.
 const dryRunShown = 10
 
-// dryRun reads a source as [Run] does, and prints the first memberships. It asks no cluster, so it
-// warns of what one with the default settings refuses.
+// dryRun reads a source as [Run] does, and prints the first memberships. If no node answers, it
+// warns of what a cluster with the default settings refuses.
 func dryRun(ctx context.Context, o Options) (err error) {
 	m := &importer{o: o, output: &output{to: o.Out}}
 	if o.Refused != "" {
@@ -123,11 +123,17 @@ func dryRun(ctx context.Context, o Options) (err error) {
 		}
 		defer func() { err = errors.Join(err, m.refusals.Close()) }()
 	}
+	if m.limits, err = askLimits(ctx, o, "write", "add"); err != nil {
+		return err
+	}
 	lists := newLists()
 	defer lists.spool.Close()
 	shown, titles := 0, map[string]bool{}
 	err = o.From.Read(ctx, "", func(f source.Found) error {
 		m.read++
+		if err := m.limits.judge(&f, o.Replace); err != nil {
+			return err
+		}
 		if m.check(&f); f.Problem != "" {
 			return m.refuse(entryOf(&f), f.Problem)
 		}

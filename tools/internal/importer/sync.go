@@ -46,6 +46,9 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 	return m.run(ctx, func(ctx context.Context) error {
 		m.nextDraft = draft.First()
 		err := m.sync(ctx, saved.Expression, e.Excluded(), title)
+		if errors.As(err, new(unlisted)) && len(e.Excluded()) > 0 && ctx.Err() == nil {
+			return fmt.Errorf("%w; nobody was added to %q, %s", err, title, m.takeOutExcluded(ctx, e, title))
+		}
 		if err != nil && !errors.Is(err, client.ErrUnknown) {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
 		}
@@ -67,7 +70,7 @@ func (m *importer) sync(ctx context.Context, expression string, excluded []strin
 	defer lists.spool.Close()
 	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
 	if err := m.listInto(ctx, lists, expression, record); err != nil {
-		return err
+		return unlisted{err}
 	}
 	if err := m.requireExclusions(ctx, excluded); err != nil { // one may have been emptied just before the list began
 		return err

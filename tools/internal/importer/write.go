@@ -29,6 +29,9 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	}
 	m.pace.note(result.Version, len(entries))
 	m.goesOn()
+	if result.Superseded > 0 {
+		m.warnOfSuperseded(entries)
+	}
 	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
 		return result, errNoRoomForDraft
 	}
@@ -53,6 +56,7 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 
 // count adds what became of a batch to the total, and reports its rejections.
 func (m *importer) count(b *batch) error {
+	m.total.Version = m.total.Version.Merge(b.result.Version)
 	m.total.Created += b.result.Created
 	m.total.Renewed += b.result.Renewed
 	m.total.Unchanged += b.result.Unchanged

@@ -22,6 +22,7 @@ type Part struct {
 	// Open returns its bytes. Those of a pipe can be read once. It is an [io.ReaderAt] too if OnDisk is set.
 	Open   func() (io.ReadCloser, error)
 	OnDisk bool
+	IsPipe bool
 }
 
 // borrowed is a file that the set closes.

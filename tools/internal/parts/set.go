@@ -215,7 +215,7 @@ func (l *lister) addPipe(ctx context.Context, part Part, pipe io.Reader) error {
 		return fmt.Errorf("%s: %w", part.Name, err)
 	}
 	if !isZip(head) && string(head) != columnar.Magic {
-		part.Open = func() (io.ReadCloser, error) { return io.NopCloser(from), nil }
+		part.IsPipe, part.Open = true, func() (io.ReadCloser, error) { return io.NopCloser(from), nil }
 		l.Parts = append(l.Parts, part)
 		return nil
 	}

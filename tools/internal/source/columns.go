@@ -106,7 +106,7 @@ func ownNames(names []string) []string {
 // others that are usual, and segments serves only where nothing else gives the segment; else the error
 // says which two columns may both be meant.
 func (f *File) findColumns(names []string) (layout, error) {
-	chosen := f.Columns
+	chosen := f.columnsAmong(names)
 	if len(chosen) == 0 {
 		chosen = ownNames(names)
 	}
@@ -142,6 +142,20 @@ func (f *File) findColumns(names []string) (layout, error) {
 		}
 	}
 	return at, twice
+}
+
+// columnsAmong returns [File.Columns], with that of the removal spelled as the only one of the names that differs from it just by case.
+func (f *File) columnsAmong(names []string) []string {
+	if isOpen(f.Columns, roleRemove) || slices.Contains(names, f.Columns[roleRemove]) {
+		return f.Columns
+	}
+	alike := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.EqualFold(name, f.Columns[roleRemove]) })
+	if len(alike) != 1 {
+		return f.Columns
+	}
+	chosen := slices.Clone(f.Columns)
+	chosen[roleRemove] = alike[0]
+	return chosen
 }
 
 // The names of further columns that choose among the records of a list of leavers, and among their memberships.
@@ -218,7 +232,7 @@ func (f *File) layoutOf(names []string) (layout, error) {
 // that [File.Columns] names, and one for each role that no option fills for all records.
 func (f *File) lacking(names []string, at layout) string {
 	var missing []string
-	for _, name := range absent(append([]string{f.OrderBy}, f.Columns...), names) {
+	for _, name := range absent(append([]string{f.OrderBy}, f.columnsAmong(names)...), names) {
 		missing = append(missing, fmt.Sprintf("%q", name)+didYouMean(name, names))
 	}
 	if missing != nil {

@@ -22,7 +22,7 @@ func (f *File) emitter(unit string, take func(Found) error) *emitter {
 	return &emitter{file: f, unit: unit + " ", place: f.placePrefix + unit + " ", take: take}
 }
 
-// emitAll hands over the records after the first so many. For halved, see [plainText].
+// emitAll hands over the records after the first so many. For halved, see [File.plainText].
 func (e *emitter) emitAll(ctx context.Context, from records, after int64, halved bool) (err error) {
 	var r rawRecord
 	for number := int64(1); err == nil; number++ {
@@ -50,6 +50,9 @@ func (e *emitter) emit(r *rawRecord, number int64) error {
 		e.file.skip(r)
 		e.file.Notes.countUnwanted()
 		return nil
+	}
+	if e.file.doubtPsql(r); r.doubt != "" {
+		return fmt.Errorf("%s%d: %w", e.unit, r.line, r.doubt)
 	}
 	var found Found
 	titles, err := e.file.read(&found, r, e.titles[:0])

@@ -25,17 +25,19 @@ const (
 
 // File is memberships in a file, as spreadsheets, databases, programs and people write them.
 type File struct {
-	From      io.Reader
-	Path      string // for Name
-	Format    Format
-	Columns   []string    // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
-	Header    []string    // the names of the columns of a file that does not name them; nil: it does
-	Delimiter rune        // between two fields of a CSV; 0: found out from the file
-	Escapes   Escapes     // what a backslash means in a CSV
-	Where     []Condition // that a record must meet to be read
-	OrderBy   string      // the column with the time or the sequence number of each record; "": none
-	Sheet     string      // of a workbook; "": the first
-	Notes     *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
+	From       io.Reader
+	Path       string // for Name
+	Format     Format
+	Columns    []string    // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
+	Header     []string    // the names of the columns of a file that does not name them; nil: it does
+	Delimiter  rune        // between two fields of a CSV; 0: found out from the file
+	Escapes    Escapes     // what a backslash means in a CSV
+	Where      []Condition // that a record must meet to be read
+	OrderBy    string      // the column with the time or the sequence number of each record; "": none
+	Sheet      string      // of a workbook; "": the first
+	AllRecords bool        // records are meant although they are hidden, or differ in a status
+	Stream     bool        // the records come one by one, so only the first lines tell how they are written
+	Notes      *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
 	Values
 
 	// At most one of these is set.
@@ -94,11 +96,11 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	if err != nil {
 		return err
 	}
-	text, halved, err := plainText(input)
+	text, halved, err := f.plainText(input)
 	if err != nil {
 		return err
 	}
-	head, _ := text.Peek(headBytes) // plainText has read it
+	head, _ := f.headOf(text) // plainText has read it
 	from, err := f.open(text, head)
 	if err != nil {
 		return err

@@ -65,6 +65,11 @@ func (f *Files) Unfinished() string { return f.set.Unfinished }
 
 func (f *Files) notes() *Notes { return f.like.Notes }
 
+// HasPipe reports whether a file can be read only once, and may never end.
+func (f *Files) HasPipe() bool {
+	return slices.ContainsFunc(f.set.Parts, func(p parts.Part) bool { return p.IsPipe })
+}
+
 // Covers reports whether a path is one of the files, or in one of the folders.
 func (f *Files) Covers(path string) bool { return f.set.Covers(path) }
 
@@ -77,6 +82,13 @@ func (f *Files) Estimate(context.Context) int64 { return -1 }
 // Read implements [Source]. A mark is the number of a file, a colon and the mark within that file. With a single file
 // it is only the last.
 func (f *Files) Read(ctx context.Context, mark string, take func(Found) error) error {
+	if err := f.readParts(ctx, mark, take); err != nil || mark != "" {
+		return err
+	}
+	return f.like.checkMarksMatched()
+}
+
+func (f *Files) readParts(ctx context.Context, mark string, take func(Found) error) error {
 	f.position.Store(0)
 	if f.set.Single {
 		return f.readPart(ctx, f.set.Parts[0], mark, take)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 )
 
@@ -50,11 +51,11 @@ func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, er
 
 // findFields fails if a file has objects, and none has one of the sought fields.
 func (f *File) findFields(input io.Reader, sought []string) error {
-	text, _, err := plainText(input)
+	text, _, err := f.plainText(input)
 	if err != nil {
 		return err
 	}
-	head, _ := text.Peek(headBytes) // plainText has read it
+	head, _ := f.headOf(text) // plainText has read it
 	if f.formatOf(head) != JSON {
 		return nil
 	}
@@ -63,6 +64,9 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	var first []string
 	for err == nil && len(sought) > 0 {
 		err = from.next(new(rawRecord))
+		if !slices.Equal(f.columnsAmong(o.names), f.Columns) {
+			sought = absent(sought, []string{f.Columns[roleRemove]})
+		}
 		if sought = absent(sought, o.names); first == nil {
 			first = o.names
 		}

@@ -15,6 +15,9 @@ type Notes struct {
 	saidNo []string                     // the columns that [sieve] has warned of
 	ways   map[string]func(string) bool // see [Notes.wayToSayNo]
 
+	statuses map[string]firstValue // by column: see [File.doubtStatus]
+	marks    marks
+
 	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
 
 	progress Progress // its counts of records
@@ -57,6 +60,9 @@ const (
 	warnTie
 	warnShortened
 	warnUnits
+	warnBareID
+	warnStatuses
+	warnPsql
 	warningCount
 )
 

@@ -76,11 +76,14 @@ func (p *parquetRows) openSifted(table *columnar.File, skip int64) error {
 		return err
 	}
 	p.sifted = make([]*columnar.Rows, len(table.Names()))
-	watched := 0
+	watched, watchedMax := 0, saidNoMax
+	if len(p.sieve.columns) > 0 && p.sieve.file.isStrict() {
+		watchedMax = 10 * saidNoMax
+	}
 	for _, c := range p.sieve.columns {
 		switch rows, err := table.Rows([]int{c.at}, skip); {
 		case !c.tested():
-			if err == nil && watched < saidNoMax { // each holds a page
+			if err == nil && watched < watchedMax { // each holds a page
 				p.sifted[c.at], watched = rows, watched+1
 			}
 		case err != nil:
@@ -99,7 +102,7 @@ func (p *parquetRows) next() error {
 	for i := 0; i < len(p.sieve.columns) && err == nil; i++ {
 		if c := &p.sieve.columns[i]; c.tested() {
 			err = p.sifted[c.at].Next()
-		} else if rows := p.sifted[c.at]; rows != nil && (c.saysNo == nil || rows.Next() != nil) {
+		} else if rows := p.sifted[c.at]; rows != nil && (!c.isWatched() || rows.Next() != nil) {
 			p.sifted[c.at] = nil
 		}
 	}

@@ -83,6 +83,8 @@ func (f *File) recordOf(partitions []parts.Partition) (folder rawRecord, at layo
 	f.siftFolders(partitions, &folder, names, at)
 	if folder.problem != "" && !folder.unwanted {
 		err = fmt.Errorf("the name of its folder: %s", folder.problem)
+	} else if folder.doubt != "" && !folder.unwanted {
+		err = fmt.Errorf("the name of its folder: %w", folder.doubt)
 	}
 	return folder, at, err
 }

@@ -26,9 +26,9 @@ var otherKinds = []struct{ begin, what string }{
 }
 
 // plainText returns a file's text in UTF-8, without a byte order mark, and with line ends that end in
-// a newline. Gzip is unpacked. At least headBytes of it, or all, can be peeked at. halved says that
+// a newline. Gzip is unpacked. [File.headOf] returns at once afterwards. halved says that
 // U+FFFD may stand for half a character.
-func plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
+func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
 	packed := bufio.NewReaderSize(from, 4*headBytes)             // each read costs a goroutine: see [untilDone]
 	if begin, _ := packed.Peek(2); string(begin) == "\x1f\x8b" { // a short file is no error
 		unpacked, err := gzip.NewReader(packed)
@@ -51,7 +51,7 @@ func plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
 	}
 	halved = bytes.HasPrefix(begin, []byte("\xff\xfe")) || bytes.HasPrefix(begin, []byte("\xfe\xff"))
 	text = bufio.NewReaderSize(transform.NewReader(packed, unicode.BOMOverride(transform.Nop)), headBytes)
-	head, err := text.Peek(headBytes)
+	head, err := f.headOf(text)
 	if err != nil && err != io.EOF {
 		return nil, false, err
 	}
@@ -71,4 +71,18 @@ func plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
 		}), headBytes)
 	}
 	return text, halved, nil
+}
+
+// headOf returns the first headBytes of a text. Of a stream, which may be silent for long, it returns the lines that have come.
+func (f *File) headOf(text *bufio.Reader) ([]byte, error) {
+	for size := 1; f.Stream && size < headBytes; size = text.Buffered() + 1 {
+		_, err := text.Peek(size)
+		head, _ := text.Peek(text.Buffered())
+		if end := bytes.LastIndexByte(head, '\n'); err != nil {
+			return head, err
+		} else if end >= 0 {
+			return head[:end+1], nil
+		}
+	}
+	return text.Peek(headBytes)
 }

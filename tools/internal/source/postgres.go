@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/client"
+	"headcount/internal/draft"
 	"headcount/internal/pg/pgurl"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
@@ -174,6 +175,9 @@ func (t *Table) read(ctx context.Context, tx pgx.Tx, sql string, args []any, mar
 		}
 		if t.Query == "" {
 			found.Mark = found.ID
+		}
+		if draft.OfClient(found.Segment) { // its rows are no memberships yet
+			continue
 		}
 		if err := take(found); err != nil {
 			return err

@@ -36,6 +36,57 @@ func isTrue(value string) bool {
 // aTime matches the beginning of a date, and Unix time in any unit, from the years since 1973.
 var aTime = regexp.MustCompile(`^([1-9]\d{8}|(19[89]|[2-8]\d\d)\d[-/.]\d|\d\d?[-/.]\d\d?[-/.](19[89]|[2-8]\d\d)\d)`)
 
+// zeroTime matches what MySQL, Unix and Go write for no time, the last two in any zone.
+var zeroTime = regexp.MustCompile(`^(0000-00-00|0001-01-01|1970-01-01|1969-12-31)($|[T ])`)
+
+// isRecentTime reports whether a value is written as an expiry may be, such as 2 Jan 2027.
+func (f *File) isRecentTime(value string) bool {
+	_, err := f.Instants.Expiry(value)
+	return err == nil
+}
+
+// marks is what the column of the removal has held, with [Removal.Values].
+type marks struct {
+	matched   bool
+	yes       string // a value that says true, if there was one
+	hasOthers bool   // than those that say true or false
+}
+
+// checkMark doubts a value that means the same as one of [Removal.Values], and is spelled otherwise.
+func (f *File) checkMark(cell string, matched bool) error {
+	if f.RemoveIf == nil || len(f.RemoveIf.Values) == 0 || f.Notes == nil {
+		return nil
+	}
+	seen, value := &f.Notes.marks, valueOf(cell)
+	switch given := f.RemoveIf.Values; {
+	case matched:
+		seen.matched = true
+	case isTrue(value) && slices.ContainsFunc(given, isTrue), isFalse(value) && slices.ContainsFunc(given, isFalse):
+		return f.unmatched(value)
+	case isTrue(value) && seen.yes == "":
+		seen.yes = strings.Clone(value)
+	case !isTrue(value) && !isFalse(value) && value != "":
+		seen.hasOthers = true
+	}
+	return nil
+}
+
+// checkMarksMatched doubts words that have matched nothing in a column of truth values. Numbers may be codes that were not needed.
+func (f *File) checkMarksMatched() error {
+	if f.RemoveIf == nil || f.Notes == nil {
+		return nil
+	}
+	isWord := func(mark string) bool { return !isFalse(mark) && !isDecimal(mark) }
+	if seen := f.Notes.marks; seen.yes != "" && !seen.matched && !seen.hasOthers && slices.ContainsFunc(f.RemoveIf.Values, isWord) {
+		return f.unmatched(seen.yes)
+	}
+	return nil
+}
+
+func (f *File) unmatched(value string) error {
+	return doubt(fmt.Sprintf("the column of --remove-if has %.40q, which is not among its values %q, so such users would be added: name that value too", value, f.RemoveIf.Values))
+}
+
 // removesAll reports whether every record of the file is a removal.
 func (f *File) removesAll() bool { return f.removed || f.Remove || f.IDsOnly }
 
@@ -65,9 +116,9 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 			f.Notes.warn(warnOtherMark, "its removal is %.40q, which --remove-if does not name, so the user is added: name that value too if it marks a deleted row", value)
 		}
 		return remove, ""
-	case value == "", isFalse(value):
+	case value == "", isFalse(value), zeroTime.MatchString(value):
 		return false, ""
-	case isTrue(value), aTime.MatchString(value):
+	case isTrue(value), aTime.MatchString(value), f.isRecentTime(value):
 		return true, ""
 	default:
 		return false, fmt.Sprintf("its removal is %.40q, which is neither true, false nor the time of a deletion: give the values that remove, like --remove-if Op=D", value)

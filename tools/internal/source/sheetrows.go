@@ -79,9 +79,6 @@ func (s *sheetRows) readNames() {
 
 func (s *sheetRows) readFields() error {
 	notes := s.file.Notes
-	if s.sheet.Hidden() {
-		notes.warn(warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same: choose the records with --where", s.line)
-	}
 	clear(s.fields)
 	mergedTo := -1 // merged cells do not overlap
 	for _, c := range s.cells {

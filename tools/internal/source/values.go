@@ -36,6 +36,7 @@ type rawRecord struct {
 	isText     [roleCount]bool // it cannot be a number, or stand for no value: the file has types and says so
 	noExpiry   bool            // it has no such field, so the cluster gives it an expiry
 	problem    string          // why it has no values; "": it has
+	doubt      doubt           // stops the command, unless the record is unwanted
 
 	listed bool // titles take the place of texts[roleSegment]
 	titles []string
@@ -83,6 +84,9 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 	}
 	titles = f.titles(found, r, titles)
 	remove, problem := f.removal(r.texts[roleRemove])
+	if err := f.checkMark(r.texts[roleRemove], remove); err != nil {
+		return titles, err
+	}
 	found.Remove = remove || f.Remove
 	found.refuse(problem)
 	if !f.Verbatim && !found.Remove && !f.removed { // to remove what is no user does no harm

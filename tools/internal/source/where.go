@@ -24,10 +24,11 @@ func (f *File) whereColumns() (names []string) {
 }
 
 // sieve looks at the columns of a table that tell whether a record should be imported: those of [File.Where], and those
-// without a role that may say no.
+// without a role that may say no, or cause a [doubt].
 type sieve struct {
 	file    *File
 	columns []sieveColumn
+	rival   string // see [rivalOfID]
 }
 
 type sieveColumn struct {
@@ -36,14 +37,22 @@ type sieveColumn struct {
 	anyOf, noneOf []string // of the conditions
 	isSegment     bool
 	exact         bool
-	saysNo        func(value string) bool // nil: it is not watched
+	saysNo        func(value string) bool   // nil: it is not watched
+	classOf       func(value string) string // see [classifier]; nil: it has no statuses
+	mayBeUser     bool                      // if it holds an address, since the ID is bare
 }
+
+// isWatched reports whether the column's values may cause a warning or a doubt.
+func (c *sieveColumn) isWatched() bool { return c.saysNo != nil || c.classOf != nil || c.mayBeUser }
 
 func (c *sieveColumn) tested() bool { return c.anyOf != nil || c.noneOf != nil }
 
 // newSieve watches the columns whose names suggest a status, or all without a role if they are read anyway.
 func (f *File) newSieve(names []string, at layout, all bool) sieve {
-	s := sieve{file: f}
+	s, hasBareID := sieve{file: f}, f.hasBareID(names, at)
+	if hasBareID {
+		s.rival = rivalOfID(names, at)
+	}
 	for i, name := range slices.Concat(names, absent(f.whereColumns(), names)) {
 		c := sieveColumn{name: name, at: i, isSegment: i == at[roleSegment], exact: i == at[roleID] && !f.LowerCase || i == at[roleSegment]}
 		for _, condition := range f.Where {
@@ -60,8 +69,12 @@ func (f *File) newSieve(names []string, at layout, all bool) sieve {
 			if c.saysNo == nil && (all || c.tested()) {
 				c.saysNo = isRefusal
 			}
+			if !c.tested() {
+				c.classOf = classifier(name)
+			}
+			c.mayBeUser = hasBareID && (all || f.isStrict())
 		}
-		if c.tested() || c.saysNo != nil {
+		if c.tested() || c.isWatched() {
 			s.columns = append(s.columns, c)
 		}
 	}
@@ -89,11 +102,32 @@ func (s sieve) sift(r *rawRecord, cell func(at int) string) {
 			s.test(r, c, trim(cell(c.at)))
 		}
 	}
-	for i := 0; i < len(s.columns) && !r.unwanted; i++ {
-		if c := &s.columns[i]; c.saysNo != nil && c.saysNo(valueOf(cell(c.at))) && !s.file.removes(r) {
-			s.file.Notes.warnOfNo(c.name, valueOf(cell(c.at)))
-			c.saysNo = nil
+	if r.unwanted {
+		return
+	}
+	if s.rival != "" && (s.file.isStrict() || s.file.Notes.wants(warnBareID)) {
+		s.file.doubtBareID(r, s.rival)
+	}
+	for i := range s.columns {
+		if c := &s.columns[i]; c.isWatched() {
+			s.watch(r, c, valueOf(cell(c.at)))
 		}
+	}
+}
+
+// watch looks at a value of a column that no condition chooses by.
+func (s sieve) watch(r *rawRecord, c *sieveColumn, value string) {
+	f := s.file
+	if c.saysNo != nil && c.saysNo(value) && !f.removes(r) {
+		f.Notes.warnOfNo(c.name, value)
+		c.saysNo = nil
+	}
+	if c.classOf != nil && (f.IDsOnly || f.Remove || f.Notes.wants(warnStatuses) && !f.removes(r) && !slices.Contains(f.Notes.saidNo, c.name)) {
+		f.doubtStatus(r, c, value)
+	}
+	if c.mayBeUser && isAddress(value) && !strings.Contains(r.texts[roleID], "@") {
+		f.doubtBareID(r, c.name)
+		c.mayBeUser = false
 	}
 }
 

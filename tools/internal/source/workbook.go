@@ -107,6 +107,9 @@ func (s sheetRecords) next(r *rawRecord) error {
 		}
 		return nil
 	}
+	if s.sheet.Hidden() {
+		s.file.doubtRecord(r, warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same", s.line)
+	}
 	for what, at := range s.table.at {
 		if at >= 0 {
 			r.problem = cmp.Or(s.mergeProblem(at), s.roleProblem(r, role(what), s.fields[at]), r.problem)
