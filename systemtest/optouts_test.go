@@ -213,7 +213,6 @@ func TestADryRunFailsWhereTheRunWould(t *testing.T) {
 	s := &site{Cluster: harness.NewCluster(t, 1, harness.Settings{More: "write: {protected_segments: [optout], lifetime_max: 30d}\n"}), t: t}
 	s.StartAll()
 	s.WaitReady(s.Nodes...)
-	file := harness.WriteInput(t, "list.csv", "id\nann\n")
 	for command, status := range map[string]int{
 		"import --segment optout --expires-in never --replace": 1,
 		"import --segment other --expires-in never --replace":  0,
@@ -222,6 +221,7 @@ func TestADryRunFailsWhereTheRunWould(t *testing.T) {
 		"erase --suppress 31d":                                 1,
 		"erase --suppress 29d":                                 0,
 	} {
+		file := harness.WriteInput(t, "list.csv", "id\n"+strings.ReplaceAll(command, " ", "")+"\n")
 		s.run(append(strings.Fields(command), file, "--dry-run")...).Want(t, status, "")
 		s.run(append(strings.Fields(command), file)...).Want(t, status, "")
 	}

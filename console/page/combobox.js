@@ -76,13 +76,14 @@ export function titleField({ id, label, action, offers, take }) {
   }
 
   /**
-   * complete takes the only title that contains a text, or else the text. It asks again, because the list may be that of an earlier text.
+   * complete takes the only title on offer that contains a text, or else the text. It asks again, because the list may be that of an earlier text.
    * @param {string} typed
    */
   async function complete(typed) {
     clear();
-    const found = await titlesWith(typed, 2, new AbortController().signal).catch(() => []);
-    take(found.length === 1 ? found[0].title : typed);
+    const found = await titlesWith(typed, 4 * optionsMax, new AbortController().signal).catch(() => []);
+    const offered = found.filter((s) => s.title === typed || offers(s.title));
+    take(offered.length === 1 ? offered[0].title : typed);
   }
 
   /** @param {MouseEvent} event */

@@ -231,9 +231,10 @@ type importer struct {
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
 	resumed bool            // an earlier run has written some of the records
 
-	turn       sync.Mutex // of a stream's reader and of [importer.sendInTime]
-	superseded sync.Once  // see [importer.warnOfSuperseded]
-	removedIn  []string   // the first titles of removals
+	turn         sync.Mutex // of a stream's reader and of [importer.sendInTime]
+	superseded   sync.Once  // see [importer.warnOfSuperseded]
+	becameStream sync.Once  // see [importer.isStream]
+	removedIn    []string   // the first titles of removals
 
 	lease   *lease
 	window  window

@@ -44,6 +44,8 @@ func (l limits) areKnown() bool { return l.LifetimeMax > 0 }
 func (l limits) judge(f *source.Found, replaces bool) error {
 	switch {
 	case f.Problem != "":
+	case (f.Remove || replaces) && l.Roles != nil && !slices.Contains(l.Roles, "write"):
+		return fmt.Errorf("the token %q may only add: use one with the role write", l.Name)
 	case !strings.HasPrefix(f.Segment, l.Prefix):
 		return fmt.Errorf("the segment %q is beyond the token %q, which is limited to titles that begin with %q", f.Segment, l.Name, l.Prefix)
 	case replaces && slices.Contains(l.ProtectedSegments, f.Segment):

@@ -25,7 +25,13 @@ func (m *importer) readsPipe() bool {
 
 // isStream reports whether the records count as of when they are read.
 func (m *importer) isStream() bool {
-	return m.o.Stream || time.Since(m.began) > pipeMax && m.readsPipe()
+	if !m.o.Stream && time.Since(m.began) > pipeMax && m.readsPipe() {
+		m.becameStream.Do(func() {
+			m.say("warning: the pipe has been open for a day, so it is taken for a stream: from now on, a record also counts if its user was erased since the import began")
+		})
+		return true
+	}
+	return m.o.Stream
 }
 
 // sendInTime sends the records of a stream without waiting for a request to be full, until stop is called.

@@ -164,6 +164,11 @@ var (
 	namesGroup  = regexp.MustCompile(`^(list|audience|segment)s?(id|name)?$`)
 )
 
+// marksRecords reports whether a column, by its name, says which records are to go.
+func marksRecords(column string) bool {
+	return isMarkColumn(column) || namesChoice.MatchString(plainName(column))
+}
+
 // columnsUsage shows how --columns is written for the file.
 func (f *File) columnsUsage() string {
 	if f.IDsOnly {
@@ -177,7 +182,7 @@ func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
 	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all"
 	switch {
 	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
-	case hasRole && r == roleRemove, isMarkColumn(column), namesChoice.MatchString(plainName(column)):
+	case hasRole && r == roleRemove, marksRecords(column):
 		return fmt.Errorf("the column %q seems to mark some records, but the users of all would go: use import --remove-if, %s", column, goOn)
 	case f.IDsOnly && (hasRole && r == roleSegment || namesGroup.MatchString(plainName(column))):
 		return fmt.Errorf("the column %q names segments, but the users would be erased from all: use import --remove, %s", column, goOn)

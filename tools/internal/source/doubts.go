@@ -58,8 +58,9 @@ func (f *Files) FindDoubt(ctx context.Context) error {
 
 // The names, as [plainName] has them, of columns that may hold the user beside a column "id", and the words that only end like one.
 var (
-	namesUser = regexp.MustCompile(`(id|mail|mailaddress|phone|phonenumber|user|username|login|customer|contact|subscriber|person|account|member|` +
-		`requester|requestor|datasubject|client|player|visitor|device|recipient)s?$|(user|customer|contact|account|member|client)(key|no|nr|number|ref)$`)
+	namesUser = regexp.MustCompile(`(id|idfk|mailaddress|username|login|msisdn|idfa|requestedby)s?$|` +
+		`(user|customer|contact|subscriber|person|account|member|requester|requestor|subject|client|player|visitor|device|recipient|mail|phone|mobile)` +
+		`(s|key|no|nr|number|ref|code|hash|md5|sha256)?$`)
 	namesNoID = regexp.MustCompile(`(paid|valid|void|android|hybrid|grid|bid|liquid|rapid|solid|covid|said|kid)s?$`)
 )
 
@@ -69,14 +70,18 @@ func (f *File) hasBareID(names []string, at layout) bool {
 }
 
 // rivalOfID returns the name of a column that may hold the user in place of a bare ID, or "".
-func rivalOfID(names []string, at layout) string {
+func (n *Notes) rivalOfID(names []string, at layout) string {
 	for i, column := range names {
-		name := plainName(column)
-		if !slices.Contains(at[:], i) && namesUser.MatchString(name) && !namesNoID.MatchString(name) && !namesGroup.MatchString(name) {
+		if !slices.Contains(at[:], i) && n.traitsOf(column).mayNameUser {
 			return column
 		}
 	}
 	return ""
+}
+
+func mayNameUser(column string) bool {
+	name := plainName(column)
+	return namesUser.MatchString(name) && !namesNoID.MatchString(name) && !namesGroup.MatchString(name)
 }
 
 func (f *File) doubtBareID(r *rawRecord, rival string) {
@@ -89,17 +94,29 @@ func isAddress(value string) bool {
 	return strings.IndexByte(value, '@') > 0 && anAddress.MatchString(value)
 }
 
-// namesVerdict matches the names of further columns that may say whether a request is to be carried out.
-var namesVerdict = regexp.MustCompile(`status$|approv(ed|al)$|confirmed$|decision$|outcome$|^(gdpr|erasure|deletion|removal)?request(ed)?$|^request(state|type)$`)
+// The names of further columns that may say whether a request is to be carried out: by any value, by a yes or a no, or by a
+// few words, since a state is as often a part of an address.
+var (
+	namesVerdict  = regexp.MustCompile(`status$|decision$|outcome$|^request(state|type)$`)
+	namesApproval = regexp.MustCompile(`(approv(ed|al)|confirmed)(at|on|date)?$|^(gdpr|erasure|deletion|removal)?request(ed)?$`)
+	namesVague    = regexp.MustCompile(`^(state|action|type)$`)
+)
+
+// classNo is that of the records that are not meant, whatever the others say.
+const classNo = "no"
 
 // classifier returns how the values of a column divide the records, or nil if its name does not suggest that it does.
 func classifier(column string) func(value string) string {
 	name := plainName(column)
 	switch saysNo := wayByName(column); {
-	case namesVerdict.MatchString(name), namesChoice.MatchString(name):
+	case namesVerdict.MatchString(name):
 		return statusClass
-	case name == "state": // as often a part of an address
-		return func(value string) string { return fmt.Sprint(isDeclined(value)) }
+	case namesApproval.MatchString(name), namesChoice.MatchString(name) && !strings.Contains(name, "keep"), namesDeleted.MatchString(name):
+		return approvalClass
+	case namesChoice.MatchString(name):
+		return strings.ToLower
+	case namesVague.MatchString(name):
+		return vagueClass
 	case saysNo != nil:
 		return func(value string) string { return fmt.Sprint(saysNo(value)) }
 	}
@@ -108,34 +125,61 @@ func classifier(column string) func(value string) string {
 
 // statusClass is the same for all statuses of somebody who has left.
 func statusClass(value string) string {
-	if isRefusal(value) && !isDeclined(value) {
+	switch {
+	case isDeclined(value):
+		return classNo
+	case isRefusal(value):
 		return "left"
 	}
 	return strings.ToLower(value)
 }
 
+// approvalClass is the same for true, for times and for references.
+func approvalClass(value string) string {
+	if isFalse(value) || isDeclined(value) {
+		return classNo
+	}
+	return fmt.Sprint(value != "" && !isOneOf(value, "pending", "cancelled", "canceled"))
+}
+
+func vagueClass(value string) string {
+	if isDeclined(value) {
+		return classNo
+	}
+	return fmt.Sprint(isOneOf(value, "pending", "cancelled", "canceled", "keep", "export", "access"))
+}
+
 // isDeclined reports whether a value is the status of a request that is not to be carried out.
 func isDeclined(value string) bool {
-	return slices.ContainsFunc([]string{"rejected", "declined", "denied", "withdrawn"}, func(word string) bool { return strings.EqualFold(value, word) })
+	return isOneOf(value, "rejected", "declined", "denied", "withdrawn")
+}
+
+func isOneOf(value string, words ...string) bool {
+	return slices.ContainsFunc(words, func(word string) bool { return strings.EqualFold(value, word) })
 }
 
 // firstValue is the first that a column of statuses has had.
 type firstValue struct{ text, class string }
 
-// doubtStatus doubts a record whose status differs from the first of its column, in any file.
+// doubtStatus doubts a record whose status says that it is not meant. Unless something else chooses the records, it also doubts
+// one whose status differs from the first of its column, in any file.
 func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
+	isChosen := c.tested() || f.RemoveIf != nil
 	first, seen := f.Notes.statuses[c.name]
-	switch {
-	case isDeclined(value):
+	if seen && value == first.text {
+		return
+	}
+	switch class := c.classOf(value); {
+	case isDeclined(value), class == classNo && (f.IDsOnly || f.Remove) && !isChosen:
 		f.doubtRecord(r, warnStatuses, "the column %.100q says %.40q, and the record is read all the same", c.name, value)
+	case isChosen:
+	case seen && class != first.class:
+		f.doubtRecord(r, warnStatuses, "the column %.100q has both %.40q and %.40q, and the records of both are read", c.name, first.text, value)
 	case !seen && len(f.Notes.statuses) < unreadNamesMax:
 		if f.Notes.statuses == nil {
 			f.Notes.statuses = map[string]firstValue{}
 		}
-		value = strings.Clone(value)
-		f.Notes.statuses[c.name] = firstValue{value, c.classOf(value)}
-	case seen && value != first.text && c.classOf(value) != first.class:
-		f.doubtRecord(r, warnStatuses, "the column %.100q has both %.40q and %.40q, and the records of both are read", c.name, first.text, value)
+		f.Notes.statuses[c.name] = firstValue{strings.Clone(value), strings.Clone(class)}
 	}
 }
 

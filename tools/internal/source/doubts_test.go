@@ -73,7 +73,7 @@ var requestFormats = map[string]func(*testing.T, requests) string{
 func randomRequests(random *rand.Rand) (r requests, userColumn string, users []string) {
 	pick := func(names string) string { all := strings.Split(names, ","); return all[random.IntN(len(all))] }
 	userColumn = pick("user_id,email,uid,customer_id,contact_id,ContactId,subscriber_id,account_id,external_id,person_id,Contact ID,customer_email," +
-		"user_email,E-Mail,username,login,customer,requester,data_subject,device_id,customer_number,who,Kunde")
+		"user_email,E-Mail,username,login,customer,requester,data_subject,device_id,customer_number,email_hash,subscriber_key,msisdn,requested_by,who,Kunde")
 	byAddress := strings.Contains(userColumn, "ail") || userColumn == "who" || userColumn == "Kunde"
 	r = requests{{pick("id,id,id,ID,Id,request_id,ticket,no"), userColumn, "requested_at", "reason", "status"}}
 	statuses := pick("approved,approved,approved rejected,done cancelled")
@@ -144,6 +144,49 @@ func TestHiddenRowsAndFoldersAreDoubts(t *testing.T) {
 		got := fmt.Sprint(erased(t, source.File{}), erased(t, source.File{Where: []source.Condition{c.where}}), erased(t, source.File{AllRecords: true}))
 		if want := "[] [leaves] [stays leaves]"; got != want {
 			t.Errorf("by %s: %s, want %s", c.where.Column, got, want)
+		}
+	}
+}
+
+func TestWhichColumnsAreDoubts(t *testing.T) {
+	for text, isDoubt := range map[string]bool{
+		"state approved cancelled": true, "state CA NY": false,
+		"action erase keep": true, "action erase erase": false,
+		"approved false false": true, "approved true 1": false,
+		"approved_at 2027-01-02 NULL": true, "confirmed 2027-01-02 2027-01-03": false,
+		"request yes no": true, "request R-1 R-2": false,
+		"status rejected rejected": true, "status unsubscribed cleaned": false,
+	} {
+		words := strings.Fields(text)
+		tree{"requests": fmt.Sprintf("user_id,%s\nu1,%s\nu2,%s\n", words[0], words[1], words[2])}.enter(t)
+		if got := erased(t, source.File{}); (got == nil) != isDoubt {
+			t.Errorf("%s: %q are erased", text, got)
+		}
+	}
+	tree{"requests": "id,deleted\nu1,false\nu2,true\n"}.enter(t)
+	if got := erased(t, source.File{Columns: []string{"id"}}); len(got) != 2 {
+		t.Errorf("with --columns, a column of marks leaves %q", got)
+	}
+	tree{"requests": "user_id,status\nu1,cancelled\nu2,rejected\n"}.enter(t)
+	if got := erased(t, source.File{Where: []source.Condition{{Column: "status", Value: "cancelled", Not: true}}}); got != nil {
+		t.Errorf("%q is erased, whose request was rejected", got)
+	}
+}
+
+func TestMarksThatMayBeMisread(t *testing.T) {
+	like := withEnd
+	like.Columns, like.Segment = []string{"", "", "", "deleted"}, "s"
+	for want, c := range map[string]struct {
+		files  tree
+		values []string
+	}{
+		"error: in/deleted=t/a.csv: the name of its folder: the column of --remove-if has": {tree{"in/deleted=t/a.csv": "id\nu1\n"}, []string{"true"}},
+		"in/a.csv: line 2: its removal is":                                                 {tree{"in/a.csv": "id,deleted\nu1,9999-12-31\n"}, nil},
+	} {
+		c.files.enter(t)
+		like.Notes, like.RemoveIf = new(source.Notes), &source.Removal{Values: c.values}
+		if got := inShort(readFiles(t, like, "", "in")); !strings.HasPrefix(got, want) {
+			t.Errorf("got %s, want %s", got, want)
 		}
 	}
 }

@@ -67,6 +67,16 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 	return at, "", nil
 }
 
+// moveExpiries has the lifetimes of the options begin now, for a record of a stream.
+func (f *File) moveExpiries(now int64) {
+	for _, expiry := range [...]*client.UnixSeconds{&f.Expiry, &f.ExpiryMax} {
+		if *expiry != 0 && *expiry != client.Never {
+			*expiry += client.UnixSeconds(now - f.clock)
+		}
+	}
+	f.clock = now
+}
+
 // valueOf returns a cell without the spaces around it, and "" if it stands for no value.
 func valueOf(cell string) string {
 	if text := trim(cell); !noValue(text) {

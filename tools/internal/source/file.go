@@ -52,6 +52,8 @@ type File struct {
 
 	placePrefix, markPrefix string // of one of several files
 	labelled                bool   // see [ReadLabelled]
+
+	clock int64 // of a stream: the Unix time from which Expiry and ExpiryMax count
 }
 
 // Name implements [Source]. State files keep it, so an option that is not set must not change it.
@@ -92,7 +94,7 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	if err != nil {
 		return err
 	}
-	input, err := f.withFieldsFound(ctx, mark != "")
+	input, err := f.withFieldsFound(ctx, mark != "" || f.Stream)
 	if err != nil {
 		return err
 	}

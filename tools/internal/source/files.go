@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"headcount/tools/internal/parts"
 )
@@ -28,6 +29,7 @@ type Files struct {
 // OpenFiles finds the files under the paths, of which "-" is standard input. Each will be read with the options of like.
 // It refuses an archive that is damaged or inflates too much, and a Parquet file that is incomplete.
 func OpenFiles(ctx context.Context, paths []string, like File) (*Files, error) {
+	like.clock = time.Now().Unix() // before a pipe is awaited
 	set, err := parts.List(ctx, paths, func(pipe io.Reader) io.Reader { return untilDone(ctx, pipe) })
 	if err != nil && ctx.Err() != nil {
 		return nil, errors.New("interrupted")

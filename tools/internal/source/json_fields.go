@@ -20,7 +20,7 @@ var errSearchedEnough = errors.New("no more can be kept")
 //
 // JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
 // of the file, when all records would have been posted with the default in its place. The search ends at the first
-// objects if the names are right. An import that resumes has made it before. Once a file has had the fields, a later
+// objects if the names are right. An import that resumes has made it before, and a stream cannot wait for it. Once a file has had the fields, a later
 // one that lacks them gets only a warning, since all their values may be null there.
 func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)

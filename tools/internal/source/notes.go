@@ -12,8 +12,8 @@ import (
 type Notes struct {
 	taken  map[column]bool
 	warned [warningCount]bool
-	saidNo []string                     // the columns that [sieve] has warned of
-	ways   map[string]func(string) bool // see [Notes.wayToSayNo]
+	saidNo []string          // the columns that [sieve] has warned of
+	traits map[string]traits // see [Notes.traitsOf]
 
 	statuses map[string]firstValue // by column: see [File.doubtStatus]
 	marks    marks

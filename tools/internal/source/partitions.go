@@ -27,6 +27,9 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 		if all.Remove, problem = f.removal(text); problem != "" {
 			return nil, fmt.Errorf("the name of its folder: %s", problem)
 		}
+		if err := f.checkMark(text, all.Remove); err != nil {
+			return nil, fmt.Errorf("the name of its folder: %w", err)
+		}
 	}
 	f.endsByFolder = all.Remove || at[roleExpiry] >= 0 || at[roleLifetime] >= 0
 	if f.removed = all.Remove; all.Remove {

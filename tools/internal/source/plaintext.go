@@ -43,7 +43,10 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 			return n, err
 		}))
 	}
-	begin, _ := packed.Peek(8)
+	begin, _ := packed.Peek(min(packed.Buffered(), 8))
+	if !f.Stream {
+		begin, _ = packed.Peek(8)
+	}
 	for _, kind := range otherKinds {
 		if bytes.HasPrefix(begin, []byte(kind.begin)) {
 			return nil, false, fmt.Errorf("it is no text but %s", kind.what)
@@ -80,7 +83,7 @@ func (f *File) headOf(text *bufio.Reader) ([]byte, error) {
 		head, _ := text.Peek(text.Buffered())
 		if end := bytes.LastIndexByte(head, '\n'); err != nil {
 			return head, err
-		} else if end >= 0 {
+		} else if len(bytes.TrimSpace(head[:end+1])) > 0 {
 			return head[:end+1], nil
 		}
 	}

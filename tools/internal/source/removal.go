@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Removal says which values of a column mark a removal, as the tools that capture changes write them.
@@ -39,10 +40,10 @@ var aTime = regexp.MustCompile(`^([1-9]\d{8}|(19[89]|[2-8]\d\d)\d[-/.]\d|\d\d?[-
 // zeroTime matches what MySQL, Unix and Go write for no time, the last two in any zone.
 var zeroTime = regexp.MustCompile(`^(0000-00-00|0001-01-01|1970-01-01|1969-12-31)($|[T ])`)
 
-// isRecentTime reports whether a value is written as an expiry may be, such as 2 Jan 2027.
-func (f *File) isRecentTime(value string) bool {
-	_, err := f.Instants.Expiry(value)
-	return err == nil
+// isPastTime reports whether a value is written as an expiry may be, such as 2 Jan 2027. A time far ahead stands for "not deleted".
+func (f *File) isPastTime(value string) bool {
+	seconds, err := f.Instants.Expiry(value)
+	return err == nil && seconds < time.Now().Add(48*time.Hour).Unix()
 }
 
 // marks is what the column of the removal has held, with [Removal.Values].
@@ -64,7 +65,9 @@ func (f *File) checkMark(cell string, matched bool) error {
 	case isTrue(value) && slices.ContainsFunc(given, isTrue), isFalse(value) && slices.ContainsFunc(given, isFalse):
 		return f.unmatched(value)
 	case isTrue(value) && seen.yes == "":
-		seen.yes = strings.Clone(value)
+		if seen.yes = strings.Clone(value); f.Stream && f.checkMarksMatched() != nil { // its end may never come
+			f.Notes.warn(warnOtherMark, "%v", f.unmatched(value))
+		}
 	case !isTrue(value) && !isFalse(value) && value != "":
 		seen.hasOthers = true
 	}
@@ -118,7 +121,7 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 		return remove, ""
 	case value == "", isFalse(value), zeroTime.MatchString(value):
 		return false, ""
-	case isTrue(value), aTime.MatchString(value), f.isRecentTime(value):
+	case isTrue(value), aTime.MatchString(value), f.isPastTime(value):
 		return true, ""
 	default:
 		return false, fmt.Sprintf("its removal is %.40q, which is neither true, false nor the time of a deletion: give the values that remove, like --remove-if Op=D", value)

@@ -19,18 +19,27 @@ var (
 	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation`)
 )
 
-// wayToSayNo returns how to tell that a value of a column does, or nil for a name that suggests nothing. It remembers the
-// answers, since each object of a file may have other fields.
-func (n *Notes) wayToSayNo(column string) func(value string) bool {
-	way, known := n.ways[column]
-	if !known && len(column) <= record.NameBytesMax {
-		if n.ways == nil || len(n.ways) == unreadNamesMax {
-			n.ways = map[string]func(string) bool{}
-		}
-		way = wayByName(column)
-		n.ways[column] = way
+// traits are what the name of a column suggests.
+type traits struct {
+	saysNo      func(value string) bool   // nil: the name does not suggest how a value would
+	classOf     func(value string) string // see [classifier]
+	mayNameUser bool
+}
+
+// traitsOf remembers its answers, since each object of a file may have other fields.
+func (n *Notes) traitsOf(column string) traits {
+	if n == nil || len(column) > record.NameBytesMax {
+		return traits{mayNameUser: mayNameUser(column)}
 	}
-	return way
+	t, known := n.traits[column]
+	if !known {
+		if n.traits == nil || len(n.traits) == unreadNamesMax {
+			n.traits = map[string]traits{}
+		}
+		t = traits{wayByName(column), classifier(column), mayNameUser(column)}
+		n.traits[column] = t
+	}
+	return t
 }
 
 func wayByName(column string) func(value string) bool {

@@ -117,6 +117,9 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 		}
 	}
 	if found.Problem == "" && !found.Remove {
+		if f.Stream && f.clock != 0 && !f.endsByFolder {
+			f.moveExpiries(time.Now().Unix())
+		}
 		found.Expiry, found.Problem, err = f.expiry(r)
 		if text := cmp.Or(r.texts[roleExpiry], r.texts[roleLifetime]); isSheetError(text) && found.Problem == "" {
 			f.Notes.warn(warnErrorAsExpiry, "its expiry is %s, the error of a formula or one that was never calculated, and counts as missing: correct the sheet, and save it again", text)

@@ -28,7 +28,7 @@ func (f *File) whereColumns() (names []string) {
 type sieve struct {
 	file    *File
 	columns []sieveColumn
-	rival   string // see [rivalOfID]
+	rival   string // see [Notes.rivalOfID]
 }
 
 type sieveColumn struct {
@@ -40,6 +40,7 @@ type sieveColumn struct {
 	saysNo        func(value string) bool   // nil: it is not watched
 	classOf       func(value string) string // see [classifier]; nil: it has no statuses
 	mayBeUser     bool                      // if it holds an address, since the ID is bare
+	looked        int                       // at so many values
 }
 
 // isWatched reports whether the column's values may cause a warning or a doubt.
@@ -51,7 +52,7 @@ func (c *sieveColumn) tested() bool { return c.anyOf != nil || c.noneOf != nil }
 func (f *File) newSieve(names []string, at layout, all bool) sieve {
 	s, hasBareID := sieve{file: f}, f.hasBareID(names, at)
 	if hasBareID {
-		s.rival = rivalOfID(names, at)
+		s.rival = f.Notes.rivalOfID(names, at)
 	}
 	for i, name := range slices.Concat(names, absent(f.whereColumns(), names)) {
 		c := sieveColumn{name: name, at: i, isSegment: i == at[roleSegment], exact: i == at[roleID] && !f.LowerCase || i == at[roleSegment]}
@@ -65,14 +66,15 @@ func (f *File) newSieve(names []string, at layout, all bool) sieve {
 		if i >= len(names) {
 			c.at = -1
 		} else if c.anyOf == nil && !slices.Contains(at[:], i) && f.Notes != nil {
-			c.saysNo = f.Notes.wayToSayNo(name)
+			traits := f.Notes.traitsOf(name)
+			c.saysNo, c.classOf = traits.saysNo, traits.classOf
 			if c.saysNo == nil && (all || c.tested()) {
 				c.saysNo = isRefusal
 			}
-			if !c.tested() {
-				c.classOf = classifier(name)
+			if c.classOf != nil && len(f.Columns) > 0 && at[roleID] >= 0 && f.RemoveIf == nil && marksRecords(name) { // see [File.checkMeantForAll]
+				c.classOf = nil
 			}
-			c.mayBeUser = hasBareID && (all || f.isStrict())
+			c.mayBeUser = hasBareID && (f.isStrict() || all && f.Notes.wants(warnBareID))
 		}
 		if c.tested() || c.isWatched() {
 			s.columns = append(s.columns, c)
@@ -122,11 +124,14 @@ func (s sieve) watch(r *rawRecord, c *sieveColumn, value string) {
 		f.Notes.warnOfNo(c.name, value)
 		c.saysNo = nil
 	}
-	if c.classOf != nil && (f.IDsOnly || f.Remove || f.Notes.wants(warnStatuses) && !f.removes(r) && !slices.Contains(f.Notes.saidNo, c.name)) {
+	if c.classOf != nil && (f.isStrict() && f.removes(r) || f.Notes.wants(warnStatuses) && !f.removes(r) && !slices.Contains(f.Notes.saidNo, c.name)) {
 		f.doubtStatus(r, c, value)
 	}
 	if c.mayBeUser && isAddress(value) && !strings.Contains(r.texts[roleID], "@") {
 		f.doubtBareID(r, c.name)
+		c.mayBeUser = false
+	}
+	if c.looked++; c.looked == unreadValuesMax && !f.isStrict() {
 		c.mayBeUser = false
 	}
 }
