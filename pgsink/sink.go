@@ -143,6 +143,7 @@ func Open(url string, o Options) (*Sink, error) {
 	}
 	s.seat = seat.New(s.health.Pool, o.Logger)
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
+	s.schema.Created = s.seat.Await
 	migrateFeed := func(ctx context.Context) error {
 		if err := s.awaitSeat(ctx); err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"os/exec"
 	"regexp"
+	"strings"
 	"testing"
 
 	"headcount/systemtest/internal/harness"
@@ -24,8 +25,9 @@ func main() {
 	put, err := c.Put(context.Background(), client.Membership{ID: "u1", Segment: "sports"})
 	fmt.Println(put.Status, err)
 }`, dir, "main.go")
+	steps := regexp.MustCompile(`make -C PATH_OF_THE_CLONE .*\ngo mod edit .*`).FindString(harness.ReadText(t, "../docs/CLIENTS.md"))
 	script := `git clone -q .. "$1/headcount"; cd "$1"; mkdir app; mv main.go app; cd app; go mod init app; ` +
-		regexp.MustCompile(`go mod edit .*`).FindString(harness.ReadText(t, "../docs/CLIENTS.md")) + `; go run . "$2"`
+		strings.ReplaceAll(steps, "PATH_OF_THE_CLONE", "../headcount") + `; go run . "$2"`
 	if said, err := exec.Command("sh", "-ec", script, "sh", dir, c.Nodes[0].Base).CombinedOutput(); !bytes.Contains(said, []byte("created <nil>")) {
 		t.Errorf("%v: %s", err, said)
 	}

@@ -103,6 +103,9 @@ func testSecondCluster(t *testing.T, database string, prepare func(first, second
 	first := startSite(t, harness.Settings{PostgresURL: database, Postgres: checkingAlways})
 	first.put("vip", "30d", "u1", "u2")
 	first.awaitClaim()
+	if log := harness.ReadText(t, first.Nodes[0].Log); strings.Contains(log, "converting the table") {
+		t.Errorf("a new table is not made in its final layout:\n%s", log)
+	}
 	second := first.secondCluster()
 	prepare(first, second)
 	follow.Watch(t, first.Nodes[0], "later") // which the second cluster does not know

@@ -24,6 +24,9 @@ const (
 
 // Schema is what a node knows of the database's schema. Any goroutine may use it.
 type Schema struct {
+	// Created, unless nil, is called when the tables of an empty database exist, before any transaction uses them. Set it before any use.
+	Created func(context.Context) error
+
 	db     database.DB
 	logger *slog.Logger
 	pause  time.Duration // between the transactions of a conversion
@@ -107,6 +110,11 @@ func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
 	}
 	if err := s.Apply(ctx, version, needed); err != nil {
 		return err
+	}
+	if version == 0 && s.Created != nil {
+		if err := s.Created(ctx); err != nil {
+			return err
+		}
 	}
 	if version == 0 { // the table is new: see KeepConverted for all others
 		if err := s.addColumn(ctx); err != nil {
