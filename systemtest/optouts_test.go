@@ -118,6 +118,23 @@ func TestASyncThatCannotAddTakesOutOptOuts(t *testing.T) {
 	s.awaitMembers("cy")
 }
 
+func TestAClosedGapLiftsNoSuppression(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{Shards: 1, Postgres: map[string]string{"window_bytes_max": "0"}})
+	copied := func() { s.await(http.MethodGet, "/cluster", "", http.StatusOK, `"outboxRows":0`) }
+	s.run("rm", "bob", "--suppress", "never").Want(t, 0, "")
+	s.run("unsuppress", "bob").Want(t, 0, "unsuppressed")
+	copied()
+	dump := postgres.Script(t, s.database)
+	s.run("rm", "bob", "--suppress", "never").Want(t, 0, "")
+	copied()
+	postgres.Load(t, s.database, dump)
+	s.AwaitFinding(finding.PostgresGap, "")
+	s.run("verify", "--close-gaps", "--dsn", s.database).Want(t, 0, "suppressions cannot be compared")
+	s.resync()
+	s.await(http.MethodGet, "/users/bob?consistency=linearizable", "", http.StatusOK, "suppressedUntil")
+}
+
 // beginDraft returns an upload that will replace a segment with some users, and the title of its draft.
 func (s *site) beginDraft(title string, header string, ids ...string) (id, drafted string) {
 	name, value, _ := strings.Cut(header, ": ")

@@ -101,8 +101,18 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 }
 
 // CloseGaps deletes the notes of gaps. One that has arisen since the IDs were read stays.
+//
+// It also deletes the notes of lifted suppressions. A gap may have had a later suppression, which a resync must not lift.
 func CloseGaps(ctx context.Context, tx pgx.Tx, ids []string) (closed int64, _ error) {
 	tag, err := tx.Exec(ctx, `DELETE FROM headcount_cursor WHERE shard < 0 AND `+sqlGapID+` = ANY($1::text[])`, pgx.QueryExecModeExec, ids)
+	if tag.RowsAffected() == 0 {
+		return 0, err
+	}
+	var hasLifts bool
+	err = tx.QueryRow(ctx, `SELECT to_regclass('headcount_suppressions') IS NOT NULL`, pgx.QueryExecModeExec).Scan(&hasLifts)
+	if hasLifts {
+		_, err = tx.Exec(ctx, `DELETE FROM headcount_suppressions WHERE until = '-infinity'`, pgx.QueryExecModeExec)
+	}
 	return tag.RowsAffected(), err
 }
 

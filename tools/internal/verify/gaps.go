@@ -44,8 +44,8 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 		return errors.New("PostgreSQL has got another gap meanwhile, which stays open: run this again")
 	}
 	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", display.Counted(closed, "gap"))
-	fmt.Fprintln(v.o.Out, "warning: suppressions cannot be compared, and a later resync takes them from PostgreSQL. So repeat each suppression "+
-		"and each headcount unsuppress that the gap may have had, or that resync undoes them")
+	fmt.Fprintln(v.o.Out, "warning: suppressions cannot be compared, so repeat those that the gap may have had, and each headcount unsuppress. "+
+		"Otherwise a resync suppresses and erases such a user again, and a restore may lack a suppression")
 	return nil
 }
 
