@@ -132,11 +132,13 @@ func TestConsoleShowsWarnings(t *testing.T) {
 	b.SeesTexts("#without-members .warn", warning)
 	b.TabTo("[name=examples]", "\r")
 	b.SeesTexts("#members .warn", warning)
-	b.Download("audience.csv", func() { b.TabTo("[name=csv]", "\r") })
+	b.TabTo("[name=csv]", "\r")
+	b.Download("audience.csv", func() { b.TabTo("#members [name=confirm]", "\r") })
 	b.SeesTexts("#members p", `audience.csv\.\|`+warning)
 	b.Look("warnings")
 
 	b.TabTo("[name=audience]", "mine\r")
+	b.TabTo(".editor [name=confirm]", "\r")
 	b.Shows("h1", "mine")
 	b.SeesTexts("#without-members .warn", warning)
 }

@@ -56,7 +56,7 @@ func TestAnErasureSaysWhatItDid(t *testing.T) {
 		wantText(t, harness.ReadText(t, n.Log), `action=erase [^\n]* users=1 memberships=2 suppressed=false`)
 	}
 	s.put("optout", "never", "bob", "cy")
-	if got := s.run("rm", "cy", "--suppress", "1d"); got.Status != 0 || strings.Contains(got.Stderr, "warning") {
+	if got := s.run("rm", "cy", "--suppress", "never"); got.Status != 0 || strings.Contains(got.Stderr, "warning") {
 		t.Errorf("with a suppression: %+v", got)
 	}
 	s.run("erase", harness.WriteInput(t, "leavers.csv", "id\nbob\n")).Want(t, 0, "run the command again with --suppress never")

@@ -128,7 +128,7 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 		logs = append(logs, log...)
 	}
 	used := string(regexp.MustCompile(`ads-0001\.new-\w+`).Find(logs))
-	harness.Command(t, "put", "--url", leader.Base, "late", used).Want(t, 0, "created") // in case the signal was slower than the request
+	harness.Command(t, "put", "--url", leader.Base, "late", used).Want(t, 1, "is a temporary segment")
 
 	t.Log("the drafts without an owner are named until they are emptied")
 	for _, title := range abandoned {

@@ -48,6 +48,6 @@ func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {
 	s.run("rm", "ann").Want(t, 0, "erased")
 	s.awaitCopy()
 	s.run("copied").Want(t, 0, "quarantined")
-	s.wantSyncRefused(2)
+	s.wantSyncRefused(`"vip" is as it was`, 2)
 	s.wantDiffering("buyers", "bob", "cy")
 }

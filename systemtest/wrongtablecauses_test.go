@@ -47,9 +47,9 @@ func startSyncedSite(t *testing.T, database string) *site {
 	return s
 }
 
-func (s *site) wantSyncRefused(members int) {
+func (s *site) wantSyncRefused(words string, members int) {
 	s.t.Helper()
-	s.run("saved", "sync", "reachable", "--to", "vip").Want(s.t, 1, `"vip" is as it was`)
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(s.t, 1, words)
 	s.await(http.MethodGet, "/segments/vip/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d}`, members))
 	s.AwaitFinding(finding.PostgresDiffers, "")
 }
@@ -68,10 +68,10 @@ func TestListsHonourWritesInQuarantine(t *testing.T) {
 	s.awaitCopy()
 	s.AwaitFinding(finding.RowsRefused, "")
 
-	s.wantSyncRefused(2)
+	s.wantSyncRefused("has lost 1 user whom the audience excludes", 1)
 	s.await(http.MethodGet, "/users/ann?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
 	s.wantDiffering("buyers AND NOT optout", "cy")
-	s.wantDiffering("vip", "bob", "cy")
+	s.awaitMembers("cy")
 	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable"), t); len(got) != 1 || got[0].ID != "cy" {
 		t.Errorf("exported %v, want cy", got)
 	}

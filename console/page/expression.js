@@ -55,8 +55,10 @@ export function excludedIn(q) {
   const titles = new Set();
   const around = [false]; // for each open parenthesis, whether it is negated
   let negated = false; // the next title or parenthesis, within the innermost one
-  for (const word of wordsOf(q)) {
+  const words = wordsOf(q);
+  for (const [i, word] of words.entries()) {
     if (/^not$/i.test(word)) {
+      if (i > 0 && !/^(and|or|not|\()$/i.test(words[i - 1])) return []; // "a NOT b", for which the cluster has better advice
       negated = !negated;
       continue;
     }

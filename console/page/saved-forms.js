@@ -15,7 +15,6 @@ import { checkName, described, pathOf, versionOf } from "./saved.js";
  * @type {(name: string, content?: Content, was?: Version) => Promise<{theirs?: Version} | undefined>}
  */
 async function write(name, content, was) {
-  checkName(name);
   try {
     await send(pathOf(name), { method: content ? "PUT" : "DELETE", question: content, headers: was ? { "If-Match": was.tag } : { "If-None-Match": "*" }, seconds: writeSeconds });
     return undefined;
@@ -56,6 +55,7 @@ function writeForm({ fields, name, content, was, done, cancel }) {
     outcome.replaceChildren();
     try {
       const target = name();
+      checkName(target);
       const replaced = seen?.name === target ? seen : undefined; // the user may have typed another name since
       const wanted = content?.(replaced);
       const q = wanted?.q ?? "";

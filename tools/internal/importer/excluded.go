@@ -40,6 +40,9 @@ func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title s
 	if err != nil {
 		return fmt.Sprintf("and it may still have users whom the audience excludes: %v", err)
 	}
+	if removed == 0 {
+		return fmt.Sprintf("and nobody was taken out, so %q is as it was", title)
+	}
 	return fmt.Sprintf("and it has lost %s whom the audience excludes", display.Counted(removed, "user"))
 }
 
