@@ -65,7 +65,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 
 // dispatch runs the route, unless the request has what no route of its kind takes.
 func (x *exchange) dispatch() {
-	if !x.admit() || !x.route.body && !x.refuseBody() {
+	if !x.admit() || !x.isPathIntact() || !x.route.body && !x.refuseBody() {
 		return
 	}
 	failpoint.PanicIfAsked(x.query)

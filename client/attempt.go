@@ -29,6 +29,7 @@ const (
 	headerCopyDiffers = "Headcount-Copy-Differs"
 	headerWarning     = "Headcount-Warning"
 	headerExact       = "Headcount-Exact"
+	headerPath        = "Headcount-Path"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -85,8 +86,8 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	defer c.watch(watched, at, r, giveUp)()
 	attemptCtx, cancel := context.WithTimeout(watched, c.options.AttemptTimeout+r.wait)
 	defer cancel()
-	var connected atomic.Bool
-	message, err := r.message(c.traced(attemptCtx, at, &connected), c.urls[at], c.options.Token)
+	var trace attemptTrace
+	message, err := r.message(c.traced(attemptCtx, at, &trace), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
 	}
@@ -100,14 +101,14 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:
-		return nil, &transportError{sent: connected.Load(), err: ctx.Err()}
+		return nil, &transportError{sent: trace.connected.Load(), err: ctx.Err()}
 	case err != nil && watched.Err() != nil:
-		return nil, &transportError{sent: connected.Load(), err: errFrozen}
+		return nil, &transportError{sent: trace.connected.Load(), err: errFrozen}
 	case err != nil && attemptCtx.Err() != nil:
 		err = fmt.Errorf("no reply within %s: %w", c.options.AttemptTimeout+r.wait, attemptCtx.Err())
-		return nil, &transportError{sent: connected.Load(), err: err}
+		return nil, &transportError{sent: trace.connected.Load(), err: err}
 	case err != nil:
-		return nil, &transportError{sent: connected.Load(), err: err}
+		return nil, &transportError{sent: trace.connected.Load(), stale: trace.reused.Load() && !trace.answered.Load(), err: err}
 	case len(body) > replyBytesMax:
 		return nil, fmt.Errorf("the reply has more than %d bytes", replyBytesMax)
 	case status < 200 || status > 299:
@@ -142,11 +143,24 @@ func (c *Client) warn(header http.Header, body []byte) {
 	}
 }
 
-// traced returns the context for a request to a URL. It sets connected once the request may have been sent.
-func (c *Client) traced(ctx context.Context, at int, connected *atomic.Bool) context.Context {
+// attemptTrace is how far an attempt has come.
+type attemptTrace struct {
+	connected atomic.Bool // the request may have been sent
+	reused    atomic.Bool // on a connection that was kept alive
+	answered  atomic.Bool
+}
+
+// traced returns the context for a request to a URL.
+func (c *Client) traced(ctx context.Context, at int, trace *attemptTrace) context.Context {
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn:              func(httptrace.GotConnInfo) { connected.Store(true) },
-		GotFirstResponseByte: func() { c.hear(at) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			trace.connected.Store(true)
+			trace.reused.Store(info.Reused)
+		},
+		GotFirstResponseByte: func() {
+			trace.answered.Store(true)
+			c.hear(at)
+		},
 	})
 }
 
@@ -175,13 +189,17 @@ func (r request) message(ctx context.Context, base, token string) (*http.Request
 	if r.ifAbsent {
 		m.Header.Set("If-None-Match", "*")
 	}
+	if isFragilePath(r.path) {
+		m.Header.Set(headerPath, r.path)
+	}
+	// When a connection that was kept alive breaks, net/http repeats a request with this header, even if that has reached
+	// a node. Only a read may be repeated unseen: see [Client.round].
+	if r.question {
+		m.Header["Idempotency-Key"] = nil // sends no header
+	}
 	if r.key != "" {
 		m.Header.Set("Idempotency-Key", r.key)
-	}
-	if r.idempotent {
-		// Sends no header. It lets net/http send the request once more when a
-		// connection kept alive turns out to be closed.
-		m.Header["Idempotency-Key"] = nil
+		m.GetBody = nil
 	}
 	return m, nil
 }

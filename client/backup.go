@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"sync/atomic"
 	"time"
 )
 
@@ -29,14 +28,14 @@ func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadClo
 		}
 	}()
 	defer c.watch(ctx, at, r, cancel)()
-	var connected atomic.Bool
-	message, err := r.message(c.traced(ctx, at, &connected), c.urls[at], c.options.Token)
+	var trace attemptTrace
+	message, err := r.message(c.traced(ctx, at, &trace), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, err
 	}
 	reply, err := c.http.Do(message)
 	if err != nil {
-		return nil, &transportError{sent: connected.Load(), err: errors.Unwrap(err)}
+		return nil, &transportError{sent: trace.connected.Load(), err: errors.Unwrap(err)}
 	}
 	if reply.StatusCode != http.StatusOK {
 		defer reply.Body.Close()

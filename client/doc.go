@@ -57,6 +57,9 @@
 //	any other status             outcome unknown, returned at once
 //	the context ended            that of the attempts so far, no further round
 //
+// A write whose kept-alive connection ends without a reply is sent once more within its round, unless it removes without an
+// [Order]. The first attempt counts as one with an unknown outcome.
+//
 // What a node says is told from what a proxy says by the type of its problem document.
 //
 // One attempt whose outcome is unknown makes the whole write's outcome unknown,

@@ -37,6 +37,15 @@ func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Writ
 }
 
 func (c *Client) eraseOne(ctx context.Context, r request, id string) (Written, error) {
+	if isFragile(id) {
+		erasures, version, err := c.eraseByBody(ctx, r, []string{id})
+		if err == nil {
+			return Written{Status: Erased, Version: version, Erasure: erasures[0]}, nil
+		}
+		if problem := problemIn(err); problem == nil || problem.Status != http.StatusMethodNotAllowed { // else the node is of an older release
+			return Written{}, err
+		}
+	}
 	r.method, r.path, r.effects, r.repeated = http.MethodDelete, "/users/"+escape(id), removes, new(bool)
 	written, err := c.write(ctx, r)
 	written.doubtIf(*r.repeated)
@@ -46,13 +55,15 @@ func (c *Client) eraseOne(ctx context.Context, r request, id string) (Written, e
 // EraseAll erases up to [EraseUsersMax] users in one request, and suppresses them unless suppress is 0. It returns an
 // Erasure for each, in their order. After an error that matches [ErrUnknown], some may be erased.
 func (c *Client) EraseAll(ctx context.Context, ids []string, suppress time.Duration) ([]Erasure, Version, error) {
-	r := request{
-		doing: fmt.Sprintf("erase %d users", len(ids)), method: http.MethodDelete, path: "/users", contentType: "application/json",
-		effects: removes, repeated: new(bool),
-	}
+	r := request{doing: fmt.Sprintf("erase %d users", len(ids))}
 	if suppress != 0 {
 		r = r.suppressing(suppress)
 	}
+	return c.eraseByBody(ctx, r, ids)
+}
+
+func (c *Client) eraseByBody(ctx context.Context, r request, ids []string) ([]Erasure, Version, error) {
+	r.method, r.path, r.contentType, r.effects, r.repeated = http.MethodDelete, "/users", "application/json", removes, new(bool)
 	var reply struct{ Users []Erasure }
 	var none Version
 	if err := checkIDs(ids...); err != nil {

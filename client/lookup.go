@@ -14,6 +14,13 @@ const lookupUsersMax = 1000
 
 // Member reports whether a user is in a segment, and if so until when.
 func (c *Client) Member(ctx context.Context, id, segment string, options ...ReadOption) (expiry UnixSeconds, member bool, err error) {
+	if isFragile(id) || isFragile(segment) {
+		user, err := c.userByBody(ctx, id, options)
+		if i := slices.IndexFunc(user.Segments, func(s UserSegment) bool { return s.Title == segment }); i >= 0 {
+			return user.Segments[i].Expiry, true, nil
+		}
+		return 0, false, err
+	}
 	var reply struct {
 		Member bool        `json:"member"`
 		Expiry UnixSeconds `json:"expiredSegment"`

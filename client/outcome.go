@@ -43,8 +43,9 @@ func (p *Problem) Error() string {
 
 // transportError is an attempt that ended without a reply.
 type transportError struct {
-	sent bool // there was a connection, so the request may have been sent
-	err  error
+	sent  bool // there was a connection, so the request may have been sent
+	stale bool // that was kept alive, and has ended before any reply, as one does that a node has closed meanwhile
+	err   error
 }
 
 func (e *transportError) Error() string { return e.err.Error() }

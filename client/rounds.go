@@ -67,12 +67,12 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 	}
 }
 
-// round asks each URL at most once. It returns the errors of all that it asked, or nil after a
-// success.
+// round asks each URL at most once, and one of them again if its connection was stale and the request may be repeated. It
+// returns the errors of all attempts, or nil after a success.
 func (c *Client) round(ctx context.Context, r request, value any) (http.Header, []error) {
 	var errs []error
-	first := int(c.first.Load())
-	for i := range c.urls {
+	first, askedAgain := int(c.first.Load()), false
+	for i := 0; i < len(c.urls); i++ {
 		at := (first + i) % len(c.urls)
 		header, err := c.attempt(ctx, at, r, value)
 		if err == nil {
@@ -91,6 +91,12 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		}
 		if !transient(r, err) {
 			return nil, errs
+		}
+		if lost := new(transportError); errors.As(err, &lost) && lost.stale && !askedAgain && r.isRepeatable() {
+			c.http.CloseIdleConnections() // they may be as stale
+			askedAgain = true
+			i--
+			continue
 		}
 		// The next request begins at the next URL.
 		c.first.Store(uint32((at + 1) % len(c.urls)))

@@ -133,6 +133,9 @@ func (m Change) effects() effects {
 
 // User returns the user's memberships. It asks the shard that holds the user.
 func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (User, error) {
+	if isFragile(id) {
+		return c.userByBody(ctx, id, options)
+	}
 	var user User
 	r := request{doing: fmt.Sprintf("read user %q", id), method: http.MethodGet, path: "/users/" + escape(id)}
 	_, err := c.do(ctx, r.with(options), &user)
@@ -141,6 +144,9 @@ func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (Us
 
 // Delete ends one membership before its expiry.
 func (c *Client) Delete(ctx context.Context, id, segment string) (Written, error) {
+	if isFragile(id) || isFragile(segment) {
+		return c.Write(ctx, Change{Membership: Membership{ID: id, Segment: segment}, Remove: true})
+	}
 	return c.write(ctx, request{
 		doing:  fmt.Sprintf("delete %q from %q", id, segment),
 		method: http.MethodDelete, path: "/users/" + escape(id) + "/segments/" + escape(segment), effects: removes,
@@ -192,16 +198,4 @@ func appendString(b []byte, text string) []byte {
 		}
 	}
 	return append(append(append(b, '"'), text...), '"')
-}
-
-// escape returns an ID or a title as a path segment. It escapes "." and ".." too, which proxies
-// would remove from a path.
-func escape(name string) string {
-	switch name {
-	case ".":
-		return "%2E"
-	case "..":
-		return "%2E%2E"
-	}
-	return url.PathEscape(name)
 }

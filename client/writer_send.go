@@ -74,7 +74,6 @@ func (s *batchSender) request(changes []Change) request {
 		all |= c.effects()
 	}
 	r := postingLines(fmt.Sprintf("write a batch of %d changes", len(changes)), body, all)
-	r.idempotent = false // or net/http would repeat it unseen, and the order would not wait for the first attempt
 	r.retryUntil = s.patientSince.Add(s.options.RetryFor)
 	return r
 }

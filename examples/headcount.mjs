@@ -148,6 +148,10 @@ export class Headcount {
    * @returns {Promise<number>}
    */
   async count(segment, minVersion = "") {
+    if (segment.includes("/")) { // some proxies would make another path of it
+      const { reply } = await this.request(`/segments/count?limit=1&prefix=${encodeURIComponent(segment)}`, { repeatable: true, minVersion });
+      return reply[0]?.title === segment ? reply[0].usersCount : 0;
+    }
     const path = `/segments/${encodeURIComponent(segment)}/count`;
     return (await this.request(path, { repeatable: true, minVersion })).reply.usersCount;
   }

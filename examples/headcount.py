@@ -94,6 +94,9 @@ class Headcount:
 
     def count(self, segment: str, min_version: str = "") -> int:
         """Counts a segment. With the version of a write, the count includes that write."""
+        if "/" in segment:  # some proxies would make another path of it
+            found, _ = self.request(f"/segments/count?limit=1&prefix={quote(segment, safe='')}", repeatable=True, min_version=min_version)
+            return int(found[0]["usersCount"]) if found and found[0]["title"] == segment else 0
         path = f"/segments/{quote(segment, safe='')}/count"
         return int(self.request(path, repeatable=True, min_version=min_version)[0]["usersCount"])
 

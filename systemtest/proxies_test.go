@@ -51,6 +51,24 @@ func TestImportThroughProxies(t *testing.T) {
 	}
 }
 
+func TestAProxyThatDecodesPathsChangesNoRequest(t *testing.T) {
+	harness.ParallelLight(t)
+	c := harness.StartCluster(t, harness.Settings{})
+	base := harness.StartDecodingNginx(t, c.Nodes)
+	run := func(args ...string) harness.Result { return harness.Command(t, append(args, "--url", base)...) }
+	for _, membership := range [][2]string{{"/q3Zk=", "vip"}, {"a/b", "vip"}, {"u1", "vip"}, {"u1", "../../u1"}, {"u2", "a/b"}, {"u3", "a/b"}, {"u3", "/vip"}} {
+		run("put", membership[0], membership[1], "--expires-in", "30d").Want(t, 0, "created")
+	}
+	run("rm", "/q3Zk=").Want(t, 0, "erased")
+	run("rm", "a/b", "--suppress", "never").Want(t, 0, "")
+	run("rm", "u1", "../../u1").Want(t, 0, "deleted")
+	run("rm", "u2", "a/b").Want(t, 0, "deleted")
+	run("empty", "/vip", "--yes").Want(t, 1, "a proxy has changed the path")
+	for title, want := range map[string]string{"vip": "1\n", "../../u1": "0\n", "a/b": "1\n", "/vip": "1\n"} {
+		run("count", title).Want(t, 0, want)
+	}
+}
+
 func TestHAProxyForwardsNoErasing(t *testing.T) {
 	harness.ParallelLight(t)
 	base := harness.StartHAProxy(t, harness.StartCluster(t, harness.Settings{PostgresURL: postgres.NewDatabase(t)}).Nodes)

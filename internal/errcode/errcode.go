@@ -10,6 +10,7 @@ const (
 	NoLinearizableRead Code = "no-linearizable-read" // the same read may succeed if it need not be linearizable
 	MemoryShort        Code = "memory-short"         // drafts are refused, or an upload was given up, so that other writes go on
 	DiskFull           Code = "disk-full"            // the disks of a shard's majority have no room for this kind of write
+	PathChanged        Code = "path-changed"         // a proxy has turned the path into another one
 )
 
 // The codes of rejected records.

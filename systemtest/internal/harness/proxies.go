@@ -26,14 +26,19 @@ func StartProxy(t *testing.T, program, address, config string, args ...string) (
 }
 
 // StartNginx runs nginx with its defaults, but for where its files are.
-func StartNginx(t *testing.T, nodes []*Node) string {
+func StartNginx(t *testing.T, nodes []*Node) string { return startNginx(t, nodes, "") }
+
+// StartDecodingNginx has a path in proxy_pass, which makes nginx decode and normalize the paths of requests.
+func StartDecodingNginx(t *testing.T, nodes []*Node) string { return startNginx(t, nodes, "/") }
+
+func startNginx(t *testing.T, nodes []*Node, path string) string {
 	dir, address := t.TempDir(), Loopback(FreePorts(t, 1))
 	config := "daemon off; master_process off; pid nginx.pid; events {} http { access_log off;\n"
 	for _, kind := range []string{"client_body", "proxy", "fastcgi", "uwsgi", "scgi"} {
 		config += fmt.Sprintf("%s_temp_path %s/%[1]s;\n", kind, dir)
 	}
 	config += fmt.Sprintf("upstream nodes { server %s; server %s; server %s; }\n", nodes[0].HTTP, nodes[1].HTTP, nodes[2].HTTP)
-	config += fmt.Sprintf("server { listen %s; location / { proxy_pass http://nodes; } } }\n", address)
+	config += fmt.Sprintf("server { listen %s; location / { proxy_pass http://nodes%s; } } }\n", address, path)
 	return StartProxy(t, "nginx", address, config, "-p", dir, "-e", "stderr", "-c")
 }
 
