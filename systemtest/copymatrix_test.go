@@ -27,9 +27,12 @@ var databaseFaults = map[string]func(*life) (strike func()){
 		l.run("set", "postgres.window_bytes_max", "0").Want(l.t, 0, "set")
 		return l.server.BackUp()
 	},
-	"standby":      func(l *life) func() { return l.server.Standby(0) },
-	"clock-behind": func(l *life) func() { return l.server.Standby(-time.Hour) },
-	"clock-ahead":  func(l *life) func() { return l.server.Standby(60 * 24 * time.Hour) },
+	"standby":          func(l *life) func() { return l.server.Standby(0) },
+	"clock-behind":     func(l *life) func() { return l.server.Standby(-time.Hour) },
+	"clock-ahead":      func(l *life) func() { return l.server.Standby(60 * 24 * time.Hour) },
+	"switch-gone":      switchOver(postgres.Gone),
+	"switch-read-only": switchOver(postgres.ReadOnly),
+	"switch-standby":   switchOver(postgres.AsStandby),
 	"read-only": func(l *life) func() {
 		return func() {
 			postgres.Execute(l.t, l.database, `ALTER DATABASE systemtest SET default_transaction_read_only = on`)
@@ -70,6 +73,31 @@ var databaseFaults = map[string]func(*life) (strike func()){
 			l.AwaitNoFinding(finding.PostgresDiffers)
 		}
 	},
+}
+
+// switchOver is the fault of a switchover by name. Nothing is lost in it, so nobody may be told to start anew.
+func switchOver(old postgres.OldServer) func(*life) func() {
+	return func(l *life) func() {
+		strike := l.server.BehindAName()
+		restarts := func() int {
+			l.change() // the reader and the webhook have then passed all that came before
+			l.repair()
+			return l.crm.Resets() + l.outcomes["reader anew"] + l.outcomes["gap"]
+		}
+		return func() {
+			before := restarts()
+			strike(old, func() {
+				for range 10 {
+					l.step()
+					time.Sleep(200 * time.Millisecond) // every pool connects to the old server
+				}
+			})
+			l.steps(3)
+			if after := restarts(); after != before {
+				l.t.Errorf("%d resets, gaps or cursors that are gone", after-before)
+			}
+		}
+	}
 }
 
 // clusterStates each prepare before a fault does, and are entered before it strikes.

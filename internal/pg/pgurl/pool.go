@@ -21,6 +21,7 @@ import (
 type Pool struct {
 	*pgxpool.Pool
 	Session *Session
+	address string
 	guard   func() string
 	open    *connections
 }
@@ -44,8 +45,14 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	budget := cmp.Or(o.Budget, NewBudget(math.MaxInt32))
 	size := min(budget.Share(o.Purpose), cmp.Or(o.Connections, math.MaxInt32))
 	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(size), 0, 0, o.IdleMax
-	p := &Pool{guard: o.Guard, open: &connections{purpose: o.Purpose, sockets: map[*pgx.Conn]net.Conn{}}}
-	config.BeforeConnect, config.BeforeClose, config.ConnConfig.Tracer = p.open.admit, p.open.remove, p.open
+	p := &Pool{address: address, guard: o.Guard, open: &connections{purpose: o.Purpose, sockets: map[*pgx.Conn]net.Conn{}}}
+	config.BeforeClose, config.ConnConfig.Tracer = p.open.remove, p.open
+	config.BeforeConnect = func(ctx context.Context, conn *pgx.ConnConfig) error {
+		if err := p.open.admit(ctx, conn); err != nil {
+			return err
+		}
+		return p.readSecrets(conn)
+	}
 	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
 		p.open.add(conn)
 		return nil
@@ -63,9 +70,35 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	return p, nil
 }
 
+// readSecrets gives a configuration the password, the certificates and the authorities that the files have now.
+func (p *Pool) readSecrets(conn *pgx.ConnConfig) error {
+	config, err := Parse(p.address)
+	if err != nil {
+		return err
+	}
+	now := config.ConnConfig
+	conn.Host, conn.Port, conn.Fallbacks = now.Host, now.Port, now.Fallbacks
+	conn.User, conn.Password, conn.TLSConfig = now.User, now.Password, now.TLSConfig
+	return nil
+}
+
+// Config returns the configuration for a connection beside the pool.
+func (p *Pool) Config() *pgxpool.Config {
+	config := p.Pool.Config()
+	_ = p.readSecrets(config.ConnConfig) // the pool's own connections report that
+	return config
+}
+
+const stateReadOnly = "25006"
+
+// sqlRequirePrimary keeps even a pool that only reads on the server that takes the writes. After a failover, a name may lead to the
+// old server for a while. Whoever stayed there would take what it lacks for lost.
+var sqlRequirePrimary = `SELECT ` + Raise(stateReadOnly, `'this server is read-only or a standby, and Headcount uses only the one that takes writes'`) + `
+WHERE pg_is_in_recovery() OR current_setting('default_transaction_read_only')::boolean`
+
 func (p *Pool) options(kind Tx) pgx.TxOptions {
 	o := p.Session.Begin(kind)
-	o.BeginQuery += "; " + p.guard()
+	o.BeginQuery += "; " + sqlRequirePrimary + ";" + p.guard()
 	return o
 }
 
@@ -88,7 +121,7 @@ func (p *Pool) Start(ctx context.Context, kind Tx) (pgx.Tx, error) {
 // Queue begins an ordinary transaction in a batch.
 func (p *Pool) Queue(batch *pgx.Batch) {
 	p.Session.Queue(batch)
-	QueueGuard(batch, p.guard())
+	QueueGuard(batch, sqlRequirePrimary+";"+p.guard())
 }
 
 // Transact calls do in a transaction, and commits unless that fails.
@@ -107,10 +140,10 @@ func Discreet(err error) string {
 // Recover drops all connections after an error that a failover may have caused, and returns that error. What broke one
 // connection has likely broken the others, and one that survives may lead to a server that has become a standby.
 func (p *Pool) Recover(err error) error {
-	const readOnly, shutDown = "25006", "57P"
+	const shutDown = "57P"
 	said, ofServer := errors.AsType[*pgconn.PgError](err)
 	broken := errors.As(err, new(*net.OpError)) || errors.Is(err, io.ErrUnexpectedEOF) || pgconn.Timeout(err) && !errors.Is(err, context.Canceled)
-	if broken || ofServer && (said.Code == readOnly || strings.HasPrefix(said.Code, shutDown)) {
+	if broken || ofServer && (said.Code == stateReadOnly || strings.HasPrefix(said.Code, shutDown)) {
 		p.Reset()
 	}
 	return err

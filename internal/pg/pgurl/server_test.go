@@ -42,6 +42,10 @@ func issue(t *testing.T, name string, serial int64, issuer *issued) *issued {
 	if issuer == nil {
 		issuer = &issued{template, key}
 	}
+	return sign(t, template, key, issuer)
+}
+
+func sign(t *testing.T, template *x509.Certificate, key *ecdsa.PrivateKey, issuer *issued) *issued {
 	der, err := x509.CreateCertificate(rand.Reader, template, issuer.Certificate, key.Public(), issuer.key)
 	must(t, err)
 	certificate, err := x509.ParseCertificate(der)
@@ -54,6 +58,12 @@ func asPEM(kind string, der []byte) string {
 }
 
 func (i *issued) pem() string { return asPEM("CERTIFICATE", i.Raw) }
+
+func (i *issued) keyPEM(t *testing.T) string {
+	key, err := x509.MarshalPKCS8PrivateKey(i.key)
+	must(t, err)
+	return asPEM("PRIVATE KEY", key)
+}
 
 // list returns a revocation list that holds for so long.
 func (i *issued) list(t *testing.T, holds time.Duration, revoked ...*issued) string {
@@ -73,7 +83,8 @@ type server struct {
 	root, middle, leaf *issued
 }
 
-func startServer(t *testing.T) *server {
+// startServer gives the certificate only a common name unless hasAlternativeName is set.
+func startServer(t *testing.T, hasAlternativeName bool) *server {
 	dir := t.TempDir()
 	must(t, os.Chmod(filepath.Dir(dir), 0o755)) // for PostgreSQL's user
 	start := func() *pglocal.Server {
@@ -85,8 +96,10 @@ func startServer(t *testing.T) *server {
 	s := &server{t: t, home: isolate(t), root: issue(t, "root", 1, nil)}
 	s.middle = issue(t, "middle", 2, s.root)
 	s.leaf = issue(t, "db.test", 3, s.middle)
-	key, err := x509.MarshalPKCS8PrivateKey(s.leaf.key)
-	must(t, err)
+	if !hasAlternativeName {
+		s.leaf.DNSNames, s.leaf.Extensions = nil, nil
+		s.leaf = sign(t, s.leaf.Certificate, s.leaf.key, s.middle)
+	}
 
 	// The server writes its own files, so that they belong to its user.
 	plain := start()
@@ -94,14 +107,16 @@ func startServer(t *testing.T) *server {
 	must(t, err)
 	var data string
 	must(t, conn.QueryRow(t.Context(), `SHOW data_directory`).Scan(&data))
-	for name, text := range map[string]string{"server.crt": s.leaf.pem() + s.middle.pem(), "server.key": asPEM("PRIVATE KEY", key)} {
+	for name, text := range map[string]string{"server.crt": s.leaf.pem() + s.middle.pem(), "server.key": s.leaf.keyPEM(t), "clients.crt": s.root.pem()} {
 		path := filepath.Join(data, name)
 		_, err = conn.Exec(t.Context(), fmt.Sprintf(`COPY (SELECT regexp_split_to_table('%s', '\n')) TO '%s'`, text, path))
 		must(t, err)
 		must(t, os.Chmod(path, 0o600))
 	}
-	_, err = conn.Exec(t.Context(), `ALTER SYSTEM SET ssl = on`)
-	must(t, err)
+	for _, setting := range []string{`ssl = on`, `ssl_ca_file = 'clients.crt'`} {
+		_, err = conn.Exec(t.Context(), `ALTER SYSTEM SET `+setting)
+		must(t, err)
+	}
 	must(t, conn.Close(t.Context()))
 	plain.Stop()
 
@@ -135,10 +150,51 @@ func (s *server) wantRefusal(t *testing.T, query, words string) {
 }
 
 func TestWithARealServer(t *testing.T) {
-	s := startServer(t)
+	s := startServer(t, true)
 	t.Run("settings", s.testSettings)
+	t.Run("rotation", s.testRotation)
 	t.Run("protection", s.testProtection)
 	t.Run("revocations", s.testRevocations)
+}
+
+func TestACertificateWithOnlyACommonName(t *testing.T) {
+	s := startServer(t, false)
+	s.connect(t, "")
+	s.wantRefusal(t, "host=other.test", "x509")
+	s.wantRefusal(t, "sslrootcert="+s.file("stranger.crt", issue(t, "root", 1, nil).pem()), "unknown authority")
+}
+
+// A pool that is open already reads the password, the client's certificate and the authorities for each new connection.
+func (s *server) testRotation(t *testing.T) {
+	admin := s.connect(t, "")
+	_, err := admin.Exec(t.Context(), `CREATE ROLE rotated LOGIN`)
+	must(t, err)
+	rotate := func(name string, root *issued) (query string) {
+		_, err := admin.Exec(t.Context(), `ALTER ROLE rotated PASSWORD '`+name+`'`)
+		must(t, err)
+		own := issue(t, name+".test", 4, s.root)
+		return fmt.Sprintf("passfile=%s&sslcert=%s&sslkey=%s&sslrootcert=%s", s.file("rotated/password", "*:*:*:*:"+name),
+			s.file("rotated/crt", own.pem()), s.file("rotated/key", own.keyPEM(t)), s.file("rotated/root", root.pem()))
+	}
+	_, server, _ := strings.Cut(s.address, "@")
+	address := "postgres://rotated@" + server + rotate("first", issue(t, "root", 1, nil))
+	pool, err := OpenPool(address, PoolOptions{IdleMax: time.Minute, Guard: func() string { return "" }})
+	must(t, err)
+	defer pool.Close()
+	wantError(t, "another authority", pool.Ping(t.Context()), "unknown authority")
+
+	for _, name := range []string{"second", "third"} {
+		rotate(name, s.root)
+		pool.Reset()
+		var subject string
+		must(t, pool.QueryRow(t.Context(), `SELECT client_dn FROM pg_stat_ssl WHERE pid = pg_backend_pid()`).Scan(&subject))
+		if subject != "/CN="+name+".test" {
+			t.Errorf("the %s connection has the certificate %s", name, subject)
+		}
+		beside, err := pgx.ConnectConfig(t.Context(), pool.Config().ConnConfig)
+		must(t, err)
+		must(t, beside.Close(t.Context()))
+	}
 }
 
 func (s *server) testSettings(t *testing.T) {

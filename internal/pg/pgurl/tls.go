@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"slices"
 	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -54,7 +56,7 @@ func (s settings) secure(attempts []*pgconn.FallbackConfig) error {
 		return err
 	}
 	for _, attempt := range attempts {
-		if attempt.TLSConfig != nil && (revoked.isGiven() || s.get("sslsni") == "0") {
+		if attempt.TLSConfig != nil {
 			verifyHere(attempt.TLSConfig, s.get("sslsni") != "0", revoked)
 		}
 	}
@@ -62,7 +64,7 @@ func (s settings) secure(attempts []*pgconn.FallbackConfig) error {
 }
 
 // verifyHere takes the verification over from pgx, which shows no chain under verify-ca, and from crypto/tls, which
-// checks only a name that it also sends.
+// checks only a name that it also sends, and no common name.
 func verifyHere(config *tls.Config, sendName bool, revoked revocations) {
 	name := config.ServerName
 	if config.InsecureSkipVerify { // verify-ca
@@ -77,10 +79,30 @@ func verifyHere(config *tls.Config, sendName bool, revoked revocations) {
 		for _, certificate := range state.PeerCertificates[1:] {
 			options.Intermediates.AddCert(certificate)
 		}
-		chains, err := state.PeerCertificates[0].Verify(options)
+		server := state.PeerCertificates[0]
+		chains, err := server.Verify(options)
+		if errors.As(err, new(x509.HostnameError)) && hasOnlyCommonName(server, name) {
+			options.DNSName = ""
+			if unnamed, other := server.Verify(options); other != nil || slices.ContainsFunc(unnamed, allowsAnyName) {
+				chains, err = unnamed, other
+			}
+		}
 		if err != nil || !revoked.isGiven() {
 			return err
 		}
 		return revoked.check(chains)
 	}
+}
+
+// hasOnlyCommonName reports whether a certificate has no alternative names, and a common name for a host. libpq accepts that.
+func hasOnlyCommonName(certificate *x509.Certificate, host string) bool {
+	named := x509.Certificate{DNSNames: []string{certificate.Subject.CommonName}}
+	return len(certificate.DNSNames)+len(certificate.IPAddresses) == 0 && (certificate.Subject.CommonName == host || named.VerifyHostname(host) == nil)
+}
+
+// allowsAnyName reports whether no authority of a chain is limited to some names. crypto/x509 does not apply such limits to a common name.
+func allowsAnyName(chain []*x509.Certificate) bool {
+	return !slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+		return len(c.PermittedDNSDomains)+len(c.ExcludedDNSDomains)+len(c.PermittedIPRanges)+len(c.ExcludedIPRanges) > 0
+	})
 }

@@ -36,6 +36,9 @@ func (s *Schema) Up(ctx context.Context, report func(doing string)) error {
 	if err := s.Apply(ctx, at, Newest); err != nil {
 		return err
 	}
+	if err := s.closePrivileges(ctx, false); err != nil {
+		return err
+	}
 	if at == 0 {
 		report = func(string) {} // nothing is converted
 	}

@@ -124,6 +124,9 @@ func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
 	if _, err := s.ReadLayout(ctx); err != nil {
 		return err
 	}
+	if err := s.closePrivileges(ctx, true); err != nil && ctx.Err() == nil {
+		s.logger.Warn("the copy goes on, but run headcount migrate up as the owner of the tables", "error", err)
+	}
 	if err := s.checkDurability(ctx); err != nil {
 		return err
 	}

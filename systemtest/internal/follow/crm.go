@@ -113,6 +113,13 @@ func (c *CRM) Entries() int {
 	return c.entries
 }
 
+// Resets returns how often it has been told to list the members anew.
+func (c *CRM) Resets() int {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.resets
+}
+
 // Senders returns from how many incarnations it has had a request.
 func (c *CRM) Senders() int {
 	c.mu.Lock()
