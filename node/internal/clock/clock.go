@@ -1,7 +1,7 @@
 // Package clock keeps the cluster's time, by which memberships expire on every node. What a tick drains, and
 // the time that an entry carries, cannot be taken back, so no wrong clock may lead there.
 //
-// The time goes on with this process's monotonic clock, which nobody can set. The nodes' wall clocks
+// The time goes on with the machine's raw monotonic clock, which nobody can set or slew. The nodes' wall clocks
 // only correct it. What they show is the latest time that a majority of them has reached:
 //
 //	near the cluster's time    the time moves towards it, by driftMax at most
@@ -44,7 +44,11 @@ type Clock struct {
 	skewMax  time.Duration
 	freshFor time.Duration // how long what another node has told counts
 	logger   *slog.Logger
-	began    time.Time // when the monotonic clock was 0
+	began    time.Time     // when the monotonic clock was 0
+	beganRaw time.Duration // [unslewed] then
+
+	// slewed is [Reading.slewed] at the last Follow. Go's clock stands in for the raw one since then, because it is faster to read.
+	slewed atomic.Int64
 
 	zero  atomic.Int64 // the cluster's time when the monotonic clock was 0, in Unix nanoseconds
 	state atomic.Int32 // a timeState
@@ -68,8 +72,8 @@ const (
 )
 
 const (
-	// driftMax is by how much the time may be faster or slower than the monotonic clock. NTP
-	// changes a clock's speed by half of it at most.
+	// driftMax is by how much the time may be faster or slower than the monotonic clock. The
+	// oscillator of a working machine is off by less than half of it.
 	driftMax = 1e-3
 	// allAgreeFor is longer than an NTP client takes to set a clock that is wrong at boot: ntpd
 	// watches it for five minutes first.
@@ -93,7 +97,8 @@ type agreement struct{ zero, most, all time.Duration }
 
 // New returns the clock of a process that has just started. Clocks that differ by skewMax at most always agree.
 func New(self string, skewMax, freshFor time.Duration, logger *slog.Logger) *Clock {
-	c := &Clock{Presence: newPresence(), self: self, skewMax: skewMax, freshFor: freshFor, logger: logger, began: time.Now()}
+	c := &Clock{Presence: newPresence(), self: self, skewMax: skewMax, freshFor: freshFor, logger: logger}
+	c.began, c.beganRaw = readTogether()
 	c.zero.Store(c.began.UnixNano())
 	c.mu.others = make(map[string]otherClock)
 	c.mu.wrong = make(map[string]bool)
@@ -102,10 +107,15 @@ func New(self string, skewMax, freshFor time.Duration, logger *slog.Logger) *Clo
 }
 
 // Time returns the cluster's time.
-func (c *Clock) Time() time.Time { return time.Unix(0, c.zero.Load()+int64(time.Since(c.began))) }
+func (c *Clock) Time() time.Time { return time.Unix(0, c.at(time.Since(c.began))) }
 
 // Now returns the cluster's time in Unix seconds.
-func (c *Clock) Now() int64 { return (c.zero.Load() + int64(time.Since(c.began))) / int64(time.Second) }
+func (c *Clock) Now() int64 { return c.at(time.Since(c.began)) / int64(time.Second) }
+
+// at returns the cluster's time in Unix nanoseconds when Go's monotonic clock has gone on for so long.
+func (c *Clock) at(passed time.Duration) int64 {
+	return c.zero.Load() + int64(passed) - c.slewed.Load()
+}
 
 // Certain returns the cluster's time in Unix seconds, if it may decide what cannot be undone.
 func (c *Clock) Certain() (now int64, ok bool) { return c.Now(), c.IsCertain() }
@@ -158,6 +168,7 @@ func (c *Clock) Follow(now Reading, s *cluster.State, logTime time.Duration) {
 	case logTime != 0 && now.monotonic > clocksAwaitedFor:
 		zero, state = clocks.earliestSince(logTime-now.monotonic), timeDoubtful
 	}
+	c.slewed.Store(int64(now.slewed))
 	c.zero.Store(int64(zero))
 	c.state.Store(int32(state))
 	if state != timeUnknown {

@@ -25,6 +25,8 @@ type clockNode struct {
 	began time.Duration // true time at which its process began
 	speed float64       // of both its clocks, near 1
 	off   time.Duration // by which its wall clock is wrong
+
+	slewed time.Duration // by so much an NTP client has moved the wall clock and Go's monotonic one, since the process began
 }
 
 // clockWorld is a simulated cluster. All its times are since 1970.
@@ -53,7 +55,7 @@ func newClockWorld(t *testing.T, nodes int, seed uint64) *clockWorld {
 }
 
 func (w *clockWorld) start(n *clockNode) {
-	n.clock, n.began = New(n.id, time.Second, 3*time.Second, slog.New(slog.DiscardHandler)), w.now
+	n.clock, n.began, n.slewed = New(n.id, time.Second, 3*time.Second, slog.New(slog.DiscardHandler)), w.now, 0
 }
 
 func (w *clockWorld) stopAll() {
@@ -70,12 +72,12 @@ func (w *clockWorld) startAll() {
 
 // reading is what both clocks of a node show at a true time.
 func (n *clockNode) reading(at time.Duration) Reading {
-	return Reading{wall: at + n.off, monotonic: time.Duration(float64(at-n.began) * n.speed)}
+	return Reading{wall: at + n.off, monotonic: time.Duration(float64(at-n.began) * n.speed), slewed: n.slewed}
 }
 
 // time is the cluster's time as a node keeps it.
 func (n *clockNode) time(at time.Duration) time.Duration {
-	return time.Duration(n.clock.zero.Load()) + n.reading(at).monotonic
+	return time.Duration(n.clock.at(n.reading(at).monotonic + n.slewed))
 }
 
 // run lets the nodes exchange their clocks and follow them for a while. What is certain enters the log.

@@ -11,12 +11,28 @@ type Reading struct {
 	wall      time.Duration // since 1970
 	monotonic time.Duration // since the process began, without the time that the system was suspended
 	suspended time.Duration // that time, since the system began
+	slewed    time.Duration // by how much Go's monotonic clock is ahead of this one
 }
 
 // Read reads both clocks.
 func (c *Clock) Read() Reading {
-	now := time.Now()
-	return Reading{time.Duration(now.UnixNano()), now.Sub(c.began), suspended()}
+	now, raw := readTogether()
+	r := Reading{wall: time.Duration(now.UnixNano()), monotonic: now.Sub(c.began), suspended: suspended()}
+	if raw != 0 {
+		r.slewed = r.monotonic - (raw - c.beganRaw)
+		r.monotonic -= r.slewed
+	}
+	return r
+}
+
+// readTogether reads again if the process was interrupted between the clocks.
+func readTogether() (now time.Time, raw time.Duration) {
+	for {
+		raw, now = unslewed(), time.Now()
+		if unslewed()-raw < time.Millisecond {
+			return now, raw
+		}
+	}
 }
 
 // Report is what a node tells the others, in Unix nanoseconds.
@@ -50,7 +66,7 @@ func (c *Clock) TimeAt(node string, at time.Time) (theirs time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := c.mu.others[node]
-	return time.Unix(0, int64(o.time-o.margin+at.Sub(c.began))), o.time != 0
+	return time.Unix(0, int64(o.time-o.margin+at.Sub(c.began)-time.Duration(c.slewed.Load()))), o.time != 0
 }
 
 // Heard notes what another node told in answer to a question.

@@ -15,3 +15,12 @@ func suspended() time.Duration {
 	}
 	return time.Duration(all.Nano() - awake.Nano())
 }
+
+// unslewed reads a monotonic clock whose speed no NTP client changes. It is 0 if there is none.
+func unslewed() time.Duration {
+	var raw unix.Timespec
+	if unix.ClockGettime(unix.CLOCK_MONOTONIC_RAW, &raw) != nil {
+		return 0
+	}
+	return time.Duration(raw.Nano())
+}
