@@ -103,9 +103,9 @@ http:
   body_bytes_max: 64KiB
   bulk_body_bytes_max: 8MiB
 
-  # A connection is closed if reading a request, writing a reply, or waiting for the next
-  # request takes longer than these limits. Keep idle_timeout above the load balancer's idle
-  # timeout, which is often 60s. Otherwise the load balancer may send a request on a
+  # A connection is closed if reading a request, writing a reply, or waiting for the first
+  # or next request takes longer than these limits. Keep idle_timeout above the load balancer's
+  # idle timeout, which is often 60s. Otherwise the load balancer may send a request on a
   # connection that the node is closing.
   read_timeout: 15s
   write_timeout: 15s

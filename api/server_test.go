@@ -215,6 +215,23 @@ func TestSlowAndCutRequests(t *testing.T) {
 	}
 }
 
+func TestAConnectionThatIsOpenedAheadWaitsAsAnIdleOne(t *testing.T) {
+	testenv.Timed(t)
+	const readTimeout = 200 * time.Millisecond
+	s := serve(t, newTown(), Options{ReadTimeout: readTimeout, IdleTimeout: 10 * readTimeout})
+	used, unused := s.dial(t), s.dial(t)
+	defer used.Close()
+	defer unused.Close()
+	time.Sleep(3 * readTimeout)
+	fmt.Fprint(used, requestText("GET", "/healthz", ""))
+	if got := readReply(t, bufio.NewReader(used), "GET"); got.status != 200 {
+		t.Errorf("%v", got)
+	}
+	if said, err := io.ReadAll(unused); err != nil || len(said) > 0 {
+		t.Errorf("a connection without a request ends with %q, %v", said, err)
+	}
+}
+
 // A bulk body may take longer than ReadTimeout if each of its chunks does not.
 func TestSlowCommitsDoNotTimeOutTheBody(t *testing.T) {
 	testenv.Timed(t)

@@ -17,6 +17,7 @@ import (
 
 	"headcount/internal/ratelog"
 
+	"github.com/hashicorp/go-sockaddr"
 	"github.com/hashicorp/memberlist"
 )
 
@@ -73,14 +74,20 @@ func startGossipWith(c GossipConfig, lookUp func(context.Context, string) ([]net
 	return g, nil
 }
 
+// privateAddress is the one that memberlist would advertise. Tests replace it.
+var privateAddress = sockaddr.GetPrivateIP
+
 func (g *Gossip) start() (err error) {
 	c, m := g.config, memberlist.DefaultLANConfig()
 	if m.BindAddr, m.BindPort, err = g.resolve(c.Bind); err != nil {
 		return fmt.Errorf("gossip address: %w", err)
 	}
-	// A new pod's name may not resolve yet: memberlist then takes an address of the machine.
+	// A new pod's name may not resolve yet: memberlist then takes a private address of the machine, and fails without one.
 	if m.AdvertiseAddr, m.AdvertisePort, err = g.resolve(g.advertised()); err != nil {
 		c.Logger.Warn("the gossip address of this node does not resolve", "err", err)
+		if private, _ := privateAddress(); private == "" && net.ParseIP(m.BindAddr).IsUnspecified() {
+			m.AdvertiseAddr, m.AdvertisePort = "127.0.0.1", m.BindPort // until [Gossip.followName] finds the right one
+		}
 	}
 	meta, err := json.Marshal(map[string]string{"id": c.ID})
 	if err != nil {

@@ -75,3 +75,22 @@ func addressOf(g *Gossip, id string) string {
 	}
 	return ""
 }
+
+func TestGossipStartsWithoutANameOrAPrivateAddress(t *testing.T) {
+	defer func(was func() (string, error)) { privateAddress = was }(privateAddress)
+	privateAddress = func() (string, error) { return "", nil }
+	config := GossipConfig{Bind: "0.0.0.0:0", Advertise: "pod:8020", Cluster: "test", ID: "n1", Logger: slog.New(slog.DiscardHandler)}
+	g, err := startGossipWith(config, func(ctx context.Context, host string) ([]net.IPAddr, error) {
+		if host == "pod" {
+			return nil, &net.DNSError{Name: host, IsNotFound: true}
+		}
+		return net.DefaultResolver.LookupIPAddr(ctx, host)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = g.Close() }()
+	if self := g.run.Load().self; !self.IsLoopback() {
+		t.Errorf("it advertises %v", self)
+	}
+}

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -228,6 +229,19 @@ func TestLoadBalancer(t *testing.T) {
 		}
 	}
 	t.Error("no timeout server")
+}
+
+func TestBalancersWaitForASilentDownload(t *testing.T) {
+	for _, file := range []string{"haproxy.cfg", "secure/haproxy.cfg"} {
+		var longest time.Duration
+		for _, found := range regexp.MustCompile(`timeout server (\w+)`).FindAllSubmatch(read(t, file), -1) {
+			timeout, _ := time.ParseDuration(string(found[1]))
+			longest = max(longest, timeout)
+		}
+		if longest < 15*time.Minute {
+			t.Errorf("%s waits only %v for a node", file, longest)
+		}
+	}
 }
 
 // haproxySections returns the arguments of each keyword's lines, by section.

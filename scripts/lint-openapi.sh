@@ -7,3 +7,4 @@ cd "$(dirname "$0")/openapi"
 [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --ignore-scripts --no-audit --no-fund
 node_modules/.bin/openapi-typescript ../../api/openapi.json --redocly redocly.yaml --output node_modules/generated.d.ts
 node_modules/.bin/tsc --strict --noEmit --lib es2020 bodies.ts
+node_modules/.bin/tsc --strict --module nodenext --target es2022 --outDir node_modules client.mts

@@ -1,7 +1,11 @@
 package fastpath
 
 import (
+	"cmp"
+	"errors"
+	"io"
 	"net"
+	"os"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -15,6 +19,7 @@ import (
 type conn struct {
 	net.Conn
 	server *Server
+	used   bool // a byte has been read
 
 	// poller is nil where fasthttp answers everything.
 	poller *poller
@@ -85,7 +90,7 @@ func newConn(c net.Conn, server *Server) *conn {
 
 // Read implements [net.Conn].
 func (c *conn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
+	n, err := c.read(p)
 	mayPark := c.start && n > 0
 	if mayPark && c.wire != nil { // epoll does not tell of the records that TLS has read ahead
 		var more int
@@ -97,6 +102,24 @@ func (c *conn) Read(p []byte) (int, error) {
 	}
 	c.start = c.start && n == 0
 	return n, err
+}
+
+// read lets a connection that was opened ahead wait for its first request as long as for any later one. fasthttp has set the
+// deadline for reading a request.
+func (c *conn) read(p []byte) (int, error) {
+	limits := c.server.http
+	if c.used || limits.IdleTimeout <= limits.ReadTimeout {
+		return c.Conn.Read(p)
+	}
+	c.used = true
+	if err := c.SetReadDeadline(time.Now().Add(limits.IdleTimeout)); err != nil {
+		return 0, err
+	}
+	n, err := c.Conn.Read(p)
+	if n == 0 && errors.Is(err, os.ErrDeadlineExceeded) {
+		return 0, io.EOF // nobody waits for a 408
+	}
+	return n, cmp.Or(err, c.SetReadDeadline(time.Now().Add(limits.ReadTimeout)))
 }
 
 // answers begins to answer what was read, if it is a plain request.
