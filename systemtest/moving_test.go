@@ -210,6 +210,16 @@ func TestAllHostsAreReplacedAtOnce(t *testing.T) {
 	}
 }
 
+// Each node is stopped as soon as the commands have ended, and the one that stays needs a majority without them.
+func TestNodesThatLeaveAtOnceTakeNoMajorityAlong(t *testing.T) {
+	harness.Installed(t, "haproxy")
+	harness.ParallelHeavy(t)
+	m := startMoving(t, 4, 1)
+	m.round(func() [][]string { return [][]string{m.leave(m.Nodes[1]), m.leave(m.Nodes[2]), m.leave(m.Nodes[3])} })
+	m.round(func() [][]string { return [][]string{m.join()} })
+	m.finish()
+}
+
 // HEADCOUNT_SYSTEMTEST_CHAOS_SEED chooses the commands, and HEADCOUNT_SYSTEMTEST_ROUNDS their number.
 func TestRandomChangesOfNodes(t *testing.T) {
 	harness.Installed(t, "haproxy")

@@ -1,9 +1,11 @@
 package topology
 
 import (
+	"slices"
 	"time"
 
 	"headcount/node/internal/handover"
+	"headcount/node/internal/reconcile"
 )
 
 // lingerMax is how long a leaving node without shards goes on serving if too few other nodes become ready.
@@ -35,4 +37,18 @@ func (tp *Topology) mayDepart(id string, hasNone bool) bool {
 		tp.departures.allow(id, now.Add(lingerMax))
 	}
 	return hasNone && !now.Before(tp.departures[id])
+}
+
+// groupDropsAtOnce reports whether the cluster group's next step would remove a node that the document no longer has. The operator
+// may stop a node as soon as it is out of the document. If the group still needed its vote then, it would never have a majority again.
+func (tp *Topology) groupDropsAtOnce(id string) bool {
+	voters, want := tp.group().Voters(), tp.wantedVoters()
+	if !slices.Contains(voters, id) {
+		return true
+	}
+	if slices.ContainsFunc(voters, func(voter string) bool { return !slices.Contains(want.Voters, voter) }) {
+		return false // another one goes first
+	}
+	want.Voters = slices.DeleteFunc(want.Voters, func(voter string) bool { return voter == id })
+	return reconcile.Next(tp.servers.View(), want) == reconcile.Step{Action: reconcile.Remove, Node: id}
 }

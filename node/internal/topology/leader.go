@@ -25,7 +25,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 	for _, duty := range duties {
 		beside.Go(func() { duty(ctx) })
 	}
-	servers := reconcile.New(tp.group(), tp.Self.ID, tp.Peers, tp.Logger.With("group", groups.ClusterName))
+	tp.servers = reconcile.New(tp.group(), tp.Self.ID, tp.Peers, tp.Logger.With("group", groups.ClusterName))
 	heard := make(map[string]time.Time)
 	tp.departures = nil
 	wait.Every(ctx, reconcile.Every, func() {
@@ -41,7 +41,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 		} else {
 			tp.advanceNodes(ctx, state)
 		}
-		servers.Step(ctx, tp.wantedVoters())
+		tp.servers.Step(ctx, tp.wantedVoters())
 	})
 }
 
@@ -61,7 +61,7 @@ func (tp *Topology) advanceNode(ctx context.Context, node cluster.Node, hasAll, 
 	case node.State == cluster.Joining && hasAll && slices.Contains(tp.group().Voters(), id):
 		failpoint.Reach(failpoint.JoinFilled, groups.ClusterName)
 		tp.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
-	case node.State == cluster.Leaving && id != tp.Self.ID && tp.mayDepart(id, hasNone):
+	case node.State == cluster.Leaving && id != tp.Self.ID && tp.mayDepart(id, hasNone) && tp.groupDropsAtOnce(id):
 		tp.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)
 		delete(tp.departures, id)
 	}

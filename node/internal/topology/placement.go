@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -82,6 +83,11 @@ func (tp *Topology) checkWayOut(s *cluster.State, id string, silent []string) er
 	}
 	load, _ := tp.Shards.Load()
 	if shard, stranded := cluster.Stranded(s, load, id); stranded && !slices.Contains(silent, id) {
+		for other, node := range s.Nodes {
+			if _, reported := load.Free[other]; !reported && node.State == cluster.Joining && !slices.Contains(silent, other) {
+				return &fault.NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("node %s has just joined, and has not yet said how much room it has", other)}
+			}
+		}
 		return fault.Refusedf("no other node that answers has room for shard %d: start or add one first, or lower cluster.replicas", shard)
 	}
 	return nil

@@ -83,7 +83,8 @@ type Topology struct {
 	file  atomic.Pointer[cluster.Settings] // what cluster.yml says now
 	delay spreadDelay
 
-	departures departures // only the leader uses them
+	departures departures            // only the leader uses them
+	servers    *reconcile.Reconciler // of the cluster group; only [Topology.Lead] uses it
 
 	leaving   sync.Mutex // has each leave checked with those before it
 	recording sync.Mutex // keeps the end of a resync apart from [Topology.Record]
