@@ -36,11 +36,11 @@ func (s *Schema) Up(ctx context.Context, report func(doing string)) error {
 	if err := s.Apply(ctx, at, Newest); err != nil {
 		return err
 	}
-	if err := s.closePrivileges(ctx, false); err != nil {
-		return err
-	}
 	if at == 0 {
 		report = func(string) {} // nothing is converted
+	}
+	if err := s.closePrivileges(ctx, false, report); err != nil {
+		return err
 	}
 	if err := s.convert(ctx, report); err != nil {
 		return fmt.Errorf("convert the table users, which stays usable: %w", err)

@@ -124,7 +124,8 @@ func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
 	if _, err := s.ReadLayout(ctx); err != nil {
 		return err
 	}
-	if err := s.closePrivileges(ctx, true); err != nil && ctx.Err() == nil {
+	logStatement := func(statement string) { s.logger.Info("PostgreSQL's privileges are narrowed", "statement", statement) }
+	if err := s.closePrivileges(ctx, true, logStatement); err != nil && ctx.Err() == nil {
 		s.logger.Warn("the copy goes on, but run headcount migrate up as the owner of the tables", "error", err)
 	}
 	if err := s.checkDurability(ctx); err != nil {

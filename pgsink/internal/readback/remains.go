@@ -48,7 +48,7 @@ func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err er
 	var key []byte
 	err = tx.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !database.IsSchemaMissing(err) {
-		return r, fmt.Errorf("read the hash key: %w", err)
+		return r, fmt.Errorf("read the hash key, for which the role needs GRANT SELECT ON headcount_hash_keys: %w", err)
 	}
 	copy(r.HashKey[:], key)
 	return r, nil
