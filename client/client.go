@@ -35,8 +35,8 @@ type Options struct {
 	// the round before it and how long the wait takes.
 	Waiting func(err error, pause time.Duration)
 
-	// Unanswered, if not nil, is called when the client or a proxy stops waiting for a write that was sent. That write may
-	// take effect even after a repetition has succeeded: see [Client.Settle].
+	// Unanswered, if not nil, is called when the client or a proxy stops waiting for a write that was sent, or when its
+	// kept-alive connection breaks. That write may take effect even after a repetition has succeeded: see [Client.Settle].
 	Unanswered func()
 
 	// Warned, if not nil, is called with the warning of a reply: that a title has no members, or is really the name of

@@ -42,7 +42,8 @@ func (c *Client) eraseOne(ctx context.Context, r request, id string) (Written, e
 		if err == nil {
 			return Written{Status: Erased, Version: version, Erasure: erasures[0]}, nil
 		}
-		if problem := problemIn(err); problem == nil || problem.Status != http.StatusMethodNotAllowed { // else the node is of an older release
+		problem := problemIn(err)
+		if lacksRoute := problem != nil && problem.Status == http.StatusMethodNotAllowed; !lacksRoute || errors.Is(err, ErrUnknown) { // before release 0.6.0
 			return Written{}, err
 		}
 	}

@@ -16,10 +16,10 @@ const patienceMax = time.Second
 
 var errFrozen = errors.New("it does not answer, while another node does")
 
-// wasGivenUp reports whether an attempt ended without a sign of the node, not even a closed connection.
+// wasGivenUp reports whether an attempt ended without a sign of the node, not even a closed connection, or so that it is repeated at once.
 func wasGivenUp(err error) bool {
 	problem := problemIn(err)
-	return errors.Is(err, errFrozen) || errors.Is(err, context.DeadlineExceeded) ||
+	return isStale(err) || errors.Is(err, errFrozen) || errors.Is(err, context.DeadlineExceeded) ||
 		problem != nil && problem.foreign && problem.Status == http.StatusGatewayTimeout
 }
 

@@ -14,13 +14,6 @@ const lookupUsersMax = 1000
 
 // Member reports whether a user is in a segment, and if so until when.
 func (c *Client) Member(ctx context.Context, id, segment string, options ...ReadOption) (expiry UnixSeconds, member bool, err error) {
-	if isFragile(id) || isFragile(segment) {
-		user, err := c.userByBody(ctx, id, options)
-		if i := slices.IndexFunc(user.Segments, func(s UserSegment) bool { return s.Title == segment }); i >= 0 {
-			return user.Segments[i].Expiry, true, nil
-		}
-		return 0, false, err
-	}
 	var reply struct {
 		Member bool        `json:"member"`
 		Expiry UnixSeconds `json:"expiredSegment"`
@@ -30,6 +23,9 @@ func (c *Client) Member(ctx context.Context, id, segment string, options ...Read
 		method: http.MethodGet, path: "/users/" + escape(id) + "/segments/" + escape(segment),
 	}
 	_, err = c.do(ctx, r.with(options), &reply)
+	if isPathRefused(r, err) {
+		return c.memberByBody(ctx, id, segment, options)
+	}
 	return reply.Expiry, reply.Member, err
 }
 

@@ -48,6 +48,11 @@ type transportError struct {
 	err   error
 }
 
+func isStale(err error) bool {
+	var lost *transportError
+	return errors.As(err, &lost) && lost.stale
+}
+
 func (e *transportError) Error() string { return e.err.Error() }
 func (e *transportError) Unwrap() error { return e.err }
 

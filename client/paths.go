@@ -3,16 +3,21 @@ package client
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 )
 
 // Some proxies decode a path, merge its slashes and resolve its dots. A name with a slash then turns a request into another one.
-// So such a name goes into a body or a query wherever a route allows that. Any other request repeats its path in a header, by
-// which a node notices the change and refuses it.
+// So a write has such a name in its body wherever a route allows that. Any other request repeats its path in a header, by which a
+// node notices the change and refuses it. A read is then repeated with a body.
 
-// codePathChanged is that of such a refusal.
-const codePathChanged = "path-changed"
+// isPathRefused reports whether a node or a proxy may have refused a request for a fragile name in its path.
+func isPathRefused(r request, err error) bool {
+	problem := problemIn(err)
+	return isFragilePath(r.path) && problem != nil && (problem.Code == "path-changed" || problem.foreign && problem.Status == http.StatusBadRequest)
+}
 
 // isFragile reports whether a proxy may change a path that has this ID or title.
 func isFragile(name string) bool { return strings.Contains(name, "/") || name == "." || name == ".." }
@@ -45,11 +50,14 @@ func (c *Client) userByBody(ctx context.Context, id string, options []ReadOption
 	return users[0], nil
 }
 
-// countByQuery is [Client.Count] for a fragile title.
-func (c *Client) countByQuery(ctx context.Context, title string, options []ReadOption) (uint64, error) {
-	first, err := c.Counts(ctx, append([]ReadOption{Prefix(title), Limit(1)}, options...)...)
-	if err != nil || len(first) == 0 || first[0].Title != title {
-		return 0, err
+// memberByBody is [Client.Member] for a fragile name.
+func (c *Client) memberByBody(ctx context.Context, id, segment string, options []ReadOption) (UnixSeconds, bool, error) {
+	user, err := c.userByBody(ctx, id, options)
+	if i := slices.IndexFunc(user.Segments, func(s UserSegment) bool { return s.Title == segment }); i >= 0 {
+		return user.Segments[i].Expiry, true, nil
 	}
-	return first[0].UsersCount, nil
+	if err == nil {
+		_, err = c.Count(ctx, segment) // a lookup omits a segment that the token may not read, and a count refuses it
+	}
+	return 0, false, err
 }

@@ -92,7 +92,7 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if !transient(r, err) {
 			return nil, errs
 		}
-		if lost := new(transportError); errors.As(err, &lost) && lost.stale && !askedAgain && r.isRepeatable() {
+		if isStale(err) && !askedAgain && r.isRepeatable() {
 			c.http.CloseIdleConnections() // they may be as stale
 			askedAgain = true
 			i--

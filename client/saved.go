@@ -112,12 +112,11 @@ func (c *Client) SavedHistory(ctx context.Context, name string, options ...ReadO
 func (c *Client) UserAudiences(ctx context.Context, id string, options ...ReadOption) ([]string, error) {
 	var reply struct{ Audiences []string }
 	r := request{doing: fmt.Sprintf("read the audiences of user %q", id), method: http.MethodGet, path: "/users/" + escape(id) + "/audiences"}
-	if isFragile(id) && checkIDs(id) == nil {
-		r.path = "/users/lookup/audiences"
-		err := c.ask(ctx, r.with(options), map[string]string{"ID": id}, &reply)
-		return reply.Audiences, err
-	}
 	_, err := c.do(ctx, r.with(options), &reply)
+	if isPathRefused(r, err) && checkIDs(id) == nil {
+		r.path = "/users/lookup/audiences"
+		err = c.ask(ctx, r.with(options), map[string]string{"ID": id}, &reply)
+	}
 	return reply.Audiences, err
 }
 

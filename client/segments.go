@@ -96,8 +96,9 @@ func (c *Client) Count(ctx context.Context, title string, options ...ReadOption)
 		method: http.MethodGet, path: "/segments/" + escape(title) + "/count",
 	}
 	_, err := c.do(ctx, r.with(options), &count)
-	if problem := problemIn(err); problem != nil && problem.Code == codePathChanged {
-		return c.countByQuery(ctx, title, options) // only now, because that has no warnings
+	if isPathRefused(r, err) {
+		audience, err := c.Audience(ctx, Quote(title), options...)
+		return audience.UsersCount, err
 	}
 	return count.UsersCount, err
 }

@@ -133,12 +133,12 @@ func (m Change) effects() effects {
 
 // User returns the user's memberships. It asks the shard that holds the user.
 func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (User, error) {
-	if isFragile(id) {
-		return c.userByBody(ctx, id, options)
-	}
 	var user User
 	r := request{doing: fmt.Sprintf("read user %q", id), method: http.MethodGet, path: "/users/" + escape(id)}
 	_, err := c.do(ctx, r.with(options), &user)
+	if isPathRefused(r, err) {
+		return c.userByBody(ctx, id, options)
+	}
 	return user, err
 }
 

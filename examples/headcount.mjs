@@ -148,11 +148,13 @@ export class Headcount {
    * @returns {Promise<number>}
    */
   async count(segment, minVersion = "") {
+    let path = `/segments/${encodeURIComponent(segment)}/count`;
     if (segment.includes("/")) { // some proxies would make another path of it
       const { reply } = await this.request(`/segments/count?limit=1&prefix=${encodeURIComponent(segment)}`, { repeatable: true, minVersion });
-      return reply[0]?.title === segment ? reply[0].usersCount : 0;
+      if (reply[0]?.title === segment) return reply[0].usersCount;
+      // A list omits a segment that the token may not read, and an audience refuses it.
+      path = `/audience/count?q=${encodeURIComponent(JSON.stringify(segment))}`;
     }
-    const path = `/segments/${encodeURIComponent(segment)}/count`;
     return (await this.request(path, { repeatable: true, minVersion })).reply.usersCount;
   }
 

@@ -96,8 +96,12 @@ class Headcount:
         """Counts a segment. With the version of a write, the count includes that write."""
         if "/" in segment:  # some proxies would make another path of it
             found, _ = self.request(f"/segments/count?limit=1&prefix={quote(segment, safe='')}", repeatable=True, min_version=min_version)
-            return int(found[0]["usersCount"]) if found and found[0]["title"] == segment else 0
-        path = f"/segments/{quote(segment, safe='')}/count"
+            if found and found[0]["title"] == segment:
+                return int(found[0]["usersCount"])
+            # A list omits a segment that the token may not read, and an audience refuses it.
+            path = f"/audience/count?q={quote(json.dumps(segment, ensure_ascii=False), safe='')}"
+        else:
+            path = f"/segments/{quote(segment, safe='')}/count"
         return int(self.request(path, repeatable=True, min_version=min_version)[0]["usersCount"])
 
     def lookup(self, user: str, min_version: str = "", *, within: float = math.inf) -> dict[str, int]:

@@ -59,6 +59,8 @@ func TestAProxyThatDecodesPathsChangesNoRequest(t *testing.T) {
 	for _, membership := range [][2]string{{"/q3Zk=", "vip"}, {"a/b", "vip"}, {"u1", "vip"}, {"u1", "../../u1"}, {"u2", "a/b"}, {"u3", "a/b"}, {"u3", "/vip"}} {
 		run("put", membership[0], membership[1], "--expires-in", "30d").Want(t, 0, "created")
 	}
+	run("get", "/q3Zk=").Want(t, 0, "vip")
+	run("get", "u3", "/vip").Want(t, 0, "2")
 	run("rm", "/q3Zk=").Want(t, 0, "erased")
 	run("rm", "a/b", "--suppress", "never").Want(t, 0, "")
 	run("rm", "u1", "../../u1").Want(t, 0, "deleted")

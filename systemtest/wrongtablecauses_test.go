@@ -71,7 +71,7 @@ func TestListsHonourWritesInQuarantine(t *testing.T) {
 	s.wantSyncRefused("has lost 1 user whom the audience excludes", 1)
 	s.await(http.MethodGet, "/users/ann?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
 	s.wantDiffering("buyers AND NOT optout", "cy")
-	s.awaitMembers("cy")
+	s.wantDiffering("vip", "cy")
 	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable"), t); len(got) != 1 || got[0].ID != "cy" {
 		t.Errorf("exported %v, want cy", got)
 	}

@@ -76,6 +76,8 @@ export async function get(path, options) {
  */
 export async function send(path, { seconds = 6, signal, question, method = question && "POST", headers, arrived } = {}) {
   if (token.get()) headers = { ...headers, Authorization: "Bearer " + token.get() };
+  const [route] = path.split("?");
+  if (route.includes("%2F")) headers = { ...headers, "Headcount-Path": "/" + route }; // the node refuses what a proxy has decoded
   const timeout = AbortSignal.timeout(seconds * 1000);
   let reply, body;
   try {

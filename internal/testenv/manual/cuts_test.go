@@ -45,7 +45,7 @@ func startCutter(t *testing.T, port int, seed uint64) (c *cutter, url string) {
 }
 
 func (c *cutter) serve(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodGet {
+	if r.Method == http.MethodGet || r.URL.Path != "/users" {
 		c.pass(w, r)
 		return
 	}
@@ -63,7 +63,9 @@ func (c *cutter) serve(w http.ResponseWriter, r *http.Request) {
 		w.Write(reply.Body.Bytes())
 		return
 	case fate == 0 || fate == 1:
-		refuse(http.StatusTooManyRequests)(w, r)
+		w.Header().Set("Content-Type", "application/problem+json")
+		w.WriteHeader(http.StatusServiceUnavailable)
+		fmt.Fprint(w, `{"type":"urn:headcount:problem:not-applied","status":503,"detail":"as from a node without a leader"}`)
 		return
 	case fate == 2:
 		c.pass(httptest.NewRecorder(), r)
@@ -124,6 +126,18 @@ func TestClientsBehindARelayThatCuts(t *testing.T) {
 			})
 		}
 	}
+	run("import", func(t *testing.T, url string) map[string]string {
+		var changes strings.Builder
+		for first := 0; first < cutUsers; first += 10 {
+			changes.WriteString(numbered(first, first+9, t.Name()+"#,s,false\n"))
+			changes.WriteString(numbered(1, 5000, "other#,s,false\n")) // so that many removals are in the next request
+			fmt.Fprintf(&changes, "%s%d,s,true\n", t.Name(), first)
+		}
+		dir := t.TempDir()
+		writeFiles(t, dir, map[string]string{"changes.csv": "id,segment,gone\n" + changes.String()})
+		runIn(t, dir, o.Program, "import", "changes.csv", "--url", url, "--remove-if", "gone", "--expires-in", "30d")
+		return nil
+	})
 	for _, bulk := range []bool{false, true} {
 		for _, retries := range []int{0, 50} {
 			run(fmt.Sprintf("go-bulk-%v-retries-%d", bulk, retries), func(t *testing.T, url string) map[string]string {
@@ -157,6 +171,10 @@ func callThroughCuts(t *testing.T, url string, retries int, bulk bool) map[strin
 		t.Fatal(err)
 	}
 	defer headcount.Close()
+	first := client.Change{Membership: client.Membership{ID: t.Name(), Segment: "first"}}
+	if _, err := headcount.WriteAll(t.Context(), slices.Values([]client.Change{first})); err != nil { // its reply tells the bound
+		t.Fatal(err)
+	}
 	reported := map[string]string{}
 	write := func(changes ...client.Change) {
 		var err error
@@ -185,8 +203,15 @@ func callThroughCuts(t *testing.T, url string, retries int, bulk bool) map[strin
 				write(change)
 			}
 		}
-		delete(reported, group[0].ID) // the removal decides
-		write(client.Change{Membership: group[0].Membership, Remove: true})
+		removed := group[0].Membership
+		_, additionFailed := reported[removed.ID]
+		delete(reported, removed.ID) // the removal decides
+		write(client.Change{Membership: removed, Remove: true})
+		if !additionFailed && reported[removed.ID] == "not-applied" {
+			if _, isMember, err := headcount.Member(t.Context(), removed.ID, "s", client.Linearizable()); err != nil || !isMember {
+				t.Errorf("the removal of %s was reported as not applied, but the user is no member (%v)", removed.ID, err)
+			}
+		}
 	}
 	return reported
 }
