@@ -26,8 +26,8 @@ const (
 var errNoFeed = &Refused{Reason: "the feed of changes is kept in PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
 	"set postgres.url on all nodes"}
 
-// Watch begins the feed of a segment, unless it has begun. Every write after it gives its events. The error is a
-// *Refused, an *Invalid, a *NotApplied or an *Unknown.
+// Watch starts the change feed of a segment, and reports whether the watch is new. Every later write to the segment produces
+// its events. The error is a *Refused, an *Invalid, a *NotApplied or an *Unknown.
 func (n *Node) Watch(title string) (_ feed.Watch, created bool, _ error) {
 	ctx, cancel := context.WithTimeout(n.ctx, watchTimeout)
 	defer cancel()
@@ -49,7 +49,7 @@ func (n *Node) Watch(title string) (_ feed.Watch, created bool, _ error) {
 	return feed.Watch{Title: title, Since: n.document.Newest().Watches[title]}, created, nil
 }
 
-// mayChangeWatches also brings the node's document up to date.
+// mayChangeWatches returns an error unless watches can be changed now. It also brings the node's document up to date.
 func (n *Node) mayChangeWatches(ctx context.Context) error {
 	if err := n.checkMajority(ctx); err != nil {
 		return err
@@ -97,7 +97,8 @@ func (n *Node) Unwatch(title string) error {
 	return nil
 }
 
-// Watches returns the watched segments by title. It first catches up with the cluster if the read is linearizable.
+// Watches returns the watched segments by title. It first catches up with the cluster if the read is linearizable, and
+// returns a *Behind if it cannot. The error is a *NotApplied while this node is in no cluster.
 func (n *Node) Watches(r Read) ([]feed.Watch, error) {
 	if _, err := n.shards.Born(); err != nil {
 		return nil, err
@@ -114,7 +115,8 @@ func (n *Node) Watches(r Read) ([]feed.Watch, error) {
 	return all, nil
 }
 
-// Changes reads the feed. The error is a *Refused, an *Invalid, a *Busy or a *Behind, or it wraps [feed.ErrGone].
+// Changes returns a page of the change feed, which is kept in PostgreSQL. The error is a *Refused, an *Invalid, a *Busy or a
+// *Behind, or it wraps [feed.ErrGone].
 func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	if n.options.Feed == nil {
 		return feed.Page{}, errNoFeed
@@ -140,7 +142,7 @@ func (n *Node) Changes(ctx context.Context, q feed.Query) (feed.Page, error) {
 	return p, &Behind{Reason: feedUnread + pgurl.Discreet(err)}
 }
 
-// ChangesPerDay counts the events of a segment. The error is a *Refused or a *Behind.
+// ChangesPerDay returns the number of a segment's feed events for each day. The error is a *Refused or a *Behind.
 func (n *Node) ChangesPerDay(ctx context.Context, title string) ([]feed.Day, error) {
 	if n.options.Feed == nil {
 		return nil, errNoFeed

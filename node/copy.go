@@ -13,15 +13,14 @@ import (
 	"headcount/node/internal/replica"
 )
 
-// Copier copies a shard's outbox to PostgreSQL. It is called when this node
-// becomes the shard's leader and must return soon after ctx ends, which is when
-// it no longer is.
+// Copier copies a shard's outbox to PostgreSQL. It is called when this node becomes the shard's leader and must return soon
+// after ctx ends, which is when the leadership ends. The calls for different shards run concurrently.
 type Copier func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox)
 
 // Outbox is a shard leader's view of its outbox, for one leadership: what PostgreSQL has yet to get.
 type Outbox = replica.Outbox
 
-// copyOutbox is a duty of a shard's leader.
+// copyOutbox runs [Options.Copy] for a shard while this node leads it.
 func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	var beside sync.WaitGroup
 	defer wait.For(&beside)
@@ -36,8 +35,9 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	}
 }
 
-// Census returns the counts that a snapshot of a table must have, if that was taken before the call and has the shards' logs up
-// to some cursors. Without cursors, it is taken to lack nothing. The error is a *Refused or a *Behind.
+// Census returns the counts that a snapshot of the table in PostgreSQL should have. The snapshot must have been taken before
+// the call. cursors says, by shard, up to which log index the snapshot has the writes; nil means that it has all. The error
+// is a *Refused or a *Behind, or a *NotApplied while this node is in no cluster.
 func (n *Node) Census(ctx context.Context, cursors []uint64) (compare.Census, error) {
 	return n.checks.Census(ctx, cursors)
 }
@@ -92,8 +92,8 @@ func (n *Node) postgresError() error {
 	return nil
 }
 
-// Throttle notes the additions of a request that was applied up to version. To keep to postgres.lag_max, its sender
-// should wait while isAhead, which is nil if it need not wait at all.
+// Throttle records the additions of a request that was applied up to version. To keep the copy within postgres.lag_max, the
+// request's sender should wait while isAhead returns true. isAhead is nil if the sender need not wait at all.
 func (n *Node) Throttle(version []ShardIndex, additions int) (isAhead func() bool) {
 	return n.throttle.Add(version, additions)
 }
@@ -102,7 +102,8 @@ func (n *Node) lagMax() time.Duration {
 	return time.Duration(n.document.Newest().Settings.LagSecondsMax) * time.Second
 }
 
-// copyProgress returns what the shards' leaders have last reported.
+// copyProgress returns, by the leaders' last reports, the index that the copy has passed in each shard, and whether the copy
+// of any shard is failing.
 func (n *Node) copyProgress() (passed map[uint32]uint64, failing bool) {
 	state := n.document.Newest()
 	passed = make(map[uint32]uint64)

@@ -17,7 +17,7 @@ type RaftOptions = raftgroup.Config
 // Deprecated: Use [raftgroup.LogStoreKind].
 type LogStoreKind = raftgroup.LogStoreKind
 
-// The kinds.
+// The kinds of log store.
 //
 // Deprecated: Use the constants of the same names in package raftgroup.
 const (

@@ -9,14 +9,14 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Erasure is what became of one user.
+// Erasure is the result of erasing one user.
 type Erasure struct {
 	Status fsm.Status // as [Node.WriteAll] sets it
-	Ended  *fsm.Ended // nil unless the status is [fsm.Erased], and its leader knows
+	Ended  *fsm.Ended // what the erasure ended; nil unless Status is [fsm.Erased] and the shard's leader knows
 }
 
-// Erase erases users, and suppresses them until a Unix time or [fsm.Never], unless that is 0. It returns an Erasure for each,
-// also with an error, and the version and the error of [Node.WriteAll].
+// Erase erases users. Unless suppressUntil is 0, it also suppresses them until that Unix time, which may be [fsm.Never]. It
+// returns one Erasure per ID, even with an error. The version and the error are as for [Node.WriteAll].
 func (n *Node) Erase(ids [][]byte, suppressUntil int64) ([]Erasure, []ShardIndex, error) {
 	erasures, op := make([]Erasure, len(ids)), fsm.OpErase
 	if suppressUntil != 0 {
@@ -49,7 +49,9 @@ func (n *Node) maySuppress() error {
 	return n.peers.Require(peers.VersionLists)
 }
 
-// Remains says what PostgreSQL has of some users, once it has the writes that a read asks for. It does not wait for the copy.
+// Remains reports what PostgreSQL still has of the given users, provided that it has the writes that r asks for. Remains
+// does not wait for the copy: the result's Stage says how far the copy is. The error is a *Behind if PostgreSQL cannot be
+// searched; the other errors are those of any [Read].
 func (n *Node) Remains(ctx context.Context, r Read, ids [][]byte) (memberlists.Remains, error) {
 	return n.reader.Remains(ctx, r, ids)
 }

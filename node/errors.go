@@ -14,7 +14,7 @@ type (
 	Behind = fault.Behind
 	// Invalid is the failure of a request that can never succeed here.
 	Invalid = fault.Invalid
-	// Refused is the failure of a change of the cluster that would be wrong. Nothing changed.
+	// Refused is the failure of a request that the cluster's present state does not allow. Nothing changed.
 	Refused = fault.Refused
 	// NotFound is the failure of a request about something that does not exist.
 	NotFound = fault.NotFound

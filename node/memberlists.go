@@ -6,27 +6,29 @@ import (
 	"headcount/internal/pg/memberlists"
 )
 
-// ListMembers lists the users of an expression from the copy in PostgreSQL. It waits until that is as fresh as asked, and
-// has all of every replacement of the expression's segments. It leaves out whom the cluster excludes by a write that
-// was acknowledged before the call. ctx bounds this call, but not a stream.
+// ListMembers lists the users of an expression from the copy in PostgreSQL. It waits until the copy is as fresh as r asks,
+// and has no half-copied replacement of the expression's segments. The list leaves out every user who is excluded by a write
+// that was acknowledged before the call. ctx bounds this call, but not the streaming of the list.
 //
 // The error is a *Refused if there is no copy, an *Invalid, a *Busy or a *Behind.
 func (n *Node) ListMembers(ctx context.Context, r Read, q memberlists.Query) (*memberlists.List, error) {
 	return n.reader.Members(ctx, r, q, n.checks.Notice)
 }
 
-// ReplacedSince reports whether one of the segments may have been emptied or replaced after a version that it has returned
-// before. It is a linearizable read.
+// ReplacedSince reports whether one of the segments may have been emptied or replaced after version, which an earlier call
+// has returned. It also returns the latest version; pass an empty version to get only that. It is a linearizable read.
 func (n *Node) ReplacedSince(ctx context.Context, version []ShardIndex, titles []string) (replaced bool, latest []ShardIndex, _ error) {
 	return n.reader.ReplacedSince(ctx, version, titles)
 }
 
-// Copied says how far PostgreSQL is with the writes that a read asks for.
+// Copied reports how far the copy in PostgreSQL is with the writes that r asks for. It does not wait for the copy. A failure
+// of PostgreSQL gives the stage [memberlists.Unavailable], not an error.
 func (n *Node) Copied(ctx context.Context, r Read) (memberlists.Stage, error) {
 	return n.reader.Copied(ctx, r)
 }
 
-// Quarantined returns the segments of which PostgreSQL has refused writes. [Node.Copied] counts those writes as copied.
+// Quarantined returns the segments of which PostgreSQL has refused writes. [Node.Copied] counts those writes as copied. The
+// result is nil if this node has no PostgreSQL.
 func (n *Node) Quarantined(ctx context.Context) ([]memberlists.Quarantined, error) {
 	if n.reader.MemberLists == nil {
 		return nil, nil
@@ -34,7 +36,7 @@ func (n *Node) Quarantined(ctx context.Context) ([]memberlists.Quarantined, erro
 	return n.reader.MemberLists.Quarantined(ctx)
 }
 
-// Members lists from the node's own database.
+// Members calls [Node.ListMembers], and ignores its database argument.
 //
 // Deprecated: Use [Node.ListMembers].
 func (n *Node) Members(ctx context.Context, _ *memberlists.Database, r Read, q memberlists.Query) (*memberlists.List, error) {

@@ -2,9 +2,8 @@ package node
 
 import "context"
 
-// Join adds the node at a peer address to the cluster. It returns when the cluster
-// has registered it; the node then catches up and votes by itself. The error is a
-// *Refused, a *NotApplied or an *Unknown.
+// Join adds the node at a peer address to the cluster. It returns when the cluster has registered the node, which then
+// catches up and votes by itself. The error is a *Refused, a *NotApplied or an *Unknown.
 func (n *Node) Join(id, address string) error {
 	if _, err := n.shards.Born(); err != nil {
 		return err
@@ -23,7 +22,7 @@ func (n *Node) Leave(id string) error {
 }
 
 // SetDrained marks a node as drained, or removes the mark. A drained node keeps its replicas and its votes, but leads only
-// what no other can. The node need not be up, and its leaderships move after the call. Repeating it is safe. The error
+// what no other can. The node need not be up, and its leaderships move after the call. Repeating the call is safe. The error
 // is a *Refused, a *NotFound, a *NotApplied or an *Unknown.
 func (n *Node) SetDrained(id string, drained bool) error {
 	if _, err := n.shards.Born(); err != nil {

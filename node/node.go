@@ -37,13 +37,14 @@ import (
 	"headcount/raftgroup"
 )
 
-// Node is a running node.
+// Node is one running node of a cluster. Create it with [Open], and stop it with [Node.Close]. Its methods may be called
+// from any goroutine.
 type Node struct {
 	options Options
 	logger  *slog.Logger
 	started time.Time
 
-	// Its parts, none of which knows the Node. Each may use those above it.
+	// The node's parts, none of which knows the Node. Each part may use the parts listed above it.
 	life        life.Cycle
 	clock       *clock.Clock
 	dir         *datadir.Dir
@@ -74,7 +75,9 @@ type Node struct {
 	done   sync.WaitGroup
 }
 
-// Open starts a node. It returns while the node still looks for its cluster: see [Node.Ready].
+// Open starts a node. It returns while the node still looks for its cluster: see [Node.Ready]. Open takes ownership of
+// o.Listener, and closes it on failure too. It fails if, for example, the data directory is locked or belongs to another
+// node, or another process runs with this node's data. The caller must call [Node.Close].
 func Open(o Options) (_ *Node, err error) {
 	defer func() { err = explainFullDisk(o.DataDir, err) }()
 	if fatal := o.Fatal; fatal != nil {
@@ -217,7 +220,7 @@ func (n *Node) start() error {
 	return err
 }
 
-// clusterDamage gives the text of a damage its subject.
+// clusterDamage prefixes the description of a damage with "the cluster group".
 type clusterDamage struct{ *groups.Damage }
 
 func (d clusterDamage) String() string { return "the cluster group " + d.Damage.String() }
@@ -262,7 +265,7 @@ func (n *Node) run() {
 	}
 }
 
-// keepCore follows the cluster's document until ctx ends.
+// keepCore rebuilds the node's routing table, a [shards.Core], whenever the cluster's document changes, until ctx ends.
 func (n *Node) keepCore(ctx context.Context) {
 	err := n.document.Follow(ctx, func(s *cluster.State) {
 		n.followSchedule(s.Settings)
@@ -287,13 +290,14 @@ func (n *Node) SetMemoryLimit(bytes int64) { n.capacity.SetLimit(bytes) }
 // Retire tells the other nodes that this one is about to stop, so that they do not count on it: see [Node.Weaknesses].
 func (n *Node) Retire() { n.life.Approach(life.Retiring) }
 
-// Close stops the node and waits for everything it started.
+// Close hands over the node's leaderships, stops the node, and waits for everything that it started. It returns the errors
+// of closing the shards, the Raft groups, the peer port and the data directory.
 func (n *Node) Close() error {
 	n.life.Approach(life.Stopping)
 	if n.groups != nil {
 		n.groups.HandOverAll(n.ctx)
 	}
-	if n.cancel(); n.memberLists != nil { // it waits for the connection of a check
+	if n.cancel(); n.memberLists != nil { // Close waits for the connection of a check
 		n.memberLists.Close()
 	}
 	n.done.Wait()

@@ -25,8 +25,8 @@ func (n *Node) keepPresence(ctx context.Context) {
 	})
 }
 
-// CheckTimely returns a *NotApplied for a write that may have waited while this node was suspended or cut off. Its
-// client sent it at some time after sent.
+// CheckTimely returns a *NotApplied for a write that may have waited while this node was suspended or cut off. sent is the
+// earliest time at which the client can have sent the write.
 func (n *Node) CheckTimely(sent, now time.Time) error {
 	if !n.clock.Presence.Vouches(sent, now) {
 		return errWasAbsent
@@ -34,9 +34,9 @@ func (n *Node) CheckTimely(sent, now time.Time) error {
 	return nil
 }
 
-// LateMax returns for how long a write that has passed [Node.CheckTimely] may take effect. Beside an absence that is too
-// short to notice, it has the time of two batches, because a split sends it on in a second one. There is no such bound
-// while a node may run an older program.
+// LateMax returns for how long a write that has passed [Node.CheckTimely] may still take effect. The bound is an absence
+// that is too short to notice, plus the timeouts of two batches, because a split forwards the write in a second batch. holds
+// is false while some node may run an older release: there is no bound then.
 func (n *Node) LateMax() (_ time.Duration, holds bool) {
 	return clock.AbsentAfter + 2*n.options.WriteTimeout, n.peers.InForce(peers.VersionOrder)
 }

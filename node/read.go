@@ -15,9 +15,11 @@ import (
 // ShardIndex says that a shard's entry has been applied. It has the fields Shard and Index.
 type ShardIndex = write.ShardIndex
 
-// What reads take and return.
+// The arguments and results of reads.
 type (
-	// Read says how fresh a read must be: Linearizable, or at least the Min that a write returned.
+	// Read says how fresh a read must be: Linearizable, or at least the Min that a write returned. The zero value reads what
+	// this node has. Any read fails with a *NotApplied while the node is in no cluster, with a *Behind if the node cannot
+	// become fresh enough in time, and with an *Invalid if Min names an unknown shard.
 	Read = read.Freshness
 	// SegmentCount is the UsersCount of the segment with a Title.
 	SegmentCount = read.SegmentCount
@@ -31,14 +33,14 @@ type (
 	Audience = read.Audience
 )
 
-// Counts returns the live memberships of every segment.
+// Counts returns the number of live memberships of every segment. Callers share the view, and must not change it.
 func (n *Node) Counts(r Read) (*CountsView, error) { return n.reader.Counts(r) }
 
-// ReadyCounts returns what Counts would for an empty Read, if nothing has to be counted for it.
+// ReadyCounts returns what [Node.Counts] would for an empty Read, if a cached view is still valid. Otherwise ready is false.
+// It never waits.
 func (n *Node) ReadyCounts() (view *CountsView, ready bool) { return n.reader.ReadyCounts() }
 
-// Count returns the live memberships of one segment, 0 if there is no such
-// segment.
+// Count returns the number of live memberships of one segment, 0 if there is no such segment.
 func (n *Node) Count(r Read, title []byte) (int64, error) { return n.reader.Count(r, title) }
 
 // CountAtOnce is a local [Node.Count] that fails instead of waiting for a split or a replacement.
@@ -46,8 +48,8 @@ func (n *Node) CountAtOnce(title []byte) (int64, error) { return n.reader.CountA
 
 // ListSegments returns a page of the segments that have members.
 //
-// Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If
-// they cannot be had, the page has the counts alone and says why.
+// Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If the
+// figures cannot be read, the page has the counts alone and says why.
 func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listing.Page, error) {
 	return n.reader.ListSegments(ctx, r, q)
 }
@@ -56,9 +58,9 @@ func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listi
 // the read must be.
 func (n *Node) User(r Read, id []byte) ([]fsm.Membership, error) { return n.reader.User(r, id) }
 
-// Users returns what [Node.User] would for each of some users, in the order of ids, but only the segments whose
-// titles begin with prefix. The error is an *Invalid if those are more than 100,000 memberships together. The read
-// is given up when ctx ends.
+// Users returns what [Node.User] would for each of the given users, in the order of ids, but only the segments whose titles
+// begin with prefix. The error is an *Invalid if the result would have more than 100,000 memberships together. The read is
+// given up when ctx ends.
 func (n *Node) Users(ctx context.Context, r Read, ids [][]byte, prefix string) ([][]fsm.Membership, error) {
 	return n.reader.Users(ctx, r, ids, prefix)
 }
@@ -69,8 +71,8 @@ func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
 	return n.reader.History(r, title, from, to)
 }
 
-// CountsAt returns the memberships of every segment that will still be live at the
-// instant at (Unix seconds) if nobody renews. One before now reads as now.
+// CountsAt returns the number of memberships of every segment that will still be live at the instant at (Unix seconds) if
+// nobody renews. An instant in the past is treated as now.
 func (n *Node) CountsAt(r Read, at int64) (*CountsView, error) { return n.reader.CountsAt(r, at) }
 
 // Forecast returns how many of a segment's live memberships will still be live now,
@@ -87,17 +89,17 @@ func (n *Node) Overlap(ctx context.Context, r Read, titles []string) (Overlap, e
 	return n.reader.Overlap(ctx, r, titles)
 }
 
-// Audience counts the users of an expression by the memberships that will still be live at the instant at (Unix
-// seconds) if nobody renews. One before now reads as now. With rank, it also counts those users in every segment.
+// Audience counts the users of an expression by the memberships that will still be live at the instant at (Unix seconds) if
+// nobody renews. An instant in the past is treated as now. With rank, it also counts those users in every segment.
 //
-// It takes one shard after the other, and waits for its turn among the node's other audiences and overlaps. It is
-// given up when ctx ends. The error is then, and when too many are waiting already, a *Busy.
+// The read scans a replica of every shard, and waits for its turn among the node's other audiences and overlaps. The error
+// is a *Busy if ctx ends first, or if too many such reads are waiting already.
 func (n *Node) Audience(ctx context.Context, r Read, e audience.Expr, at int64, rank bool) (Audience, error) {
 	return n.reader.Audience(ctx, r, e, at, rank)
 }
 
-// Backup returns a backup of a replica of each shard as it is now, while writes go on. It must be closed: until
-// then the replicas keep what writes overwrite, so a node makes one at a time, and refuses more with a *Busy.
+// Backup returns a backup of a replica of each shard as it is now, while writes go on. The caller must close the stream:
+// until then the replicas keep what writes overwrite, so a node makes one at a time, and refuses more with a *Busy.
 func (n *Node) Backup(r Read) (io.ReadCloser, error) { return n.reader.Backup(r) }
 
 // Age returns how old a local read may be now: it includes every write that was committed so long ago, in all

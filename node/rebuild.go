@@ -35,10 +35,10 @@ import (
 
 const rebuildOutboxBytes = 64 << 20 // in memory
 
-// Survey is told of each shard that was read.
+// Survey is a callback that gets the statistics of each shard after the shard has been read.
 type Survey func(shard int, s fsm.Stats)
 
-// origin is an old cluster.
+// origin is the old cluster whose shards a new cluster begins with.
 type origin struct {
 	document *cluster.State
 	load     func(shard int) (*fsm.Machine, error) // in the order of the shards
@@ -60,7 +60,7 @@ func backupOrigin(from *backup.Reader, spoolDir string) origin {
 	}}
 }
 
-// each loads one shard after the other, and has it used if there is a function for that.
+// each loads one shard after the other, and passes it to use, unless use is nil.
 func (from origin) each(tell Survey, use func(shard int, m *fsm.Machine) error) error {
 	for shard := 0; shard < from.document.ShardCount(); shard++ {
 		runtime.GC() // frees the shard before: the garbage collector does not know its size
@@ -99,19 +99,22 @@ func (from origin) fork(heir *cluster.State, tag [16]byte, tell Survey, use func
 	return err
 }
 
-// VerifyBackup loads a backup as [Restore] does, and writes no data directory.
+// VerifyBackup loads a backup as [Restore] does, but writes no data directory. It returns an error if the backup cannot be
+// loaded.
 func VerifyBackup(from *backup.Reader, tell Survey) error {
 	return backupOrigin(from, os.TempDir()).each(tell, nil)
 }
 
-// Restore makes a node without data a cluster of one that has what a backup has. Of the options it needs those
-// that come from cluster.yml, and Logger.
+// Restore writes the data directory of a new single-node cluster that has the contents of a backup. The node must be
+// stopped, and Restore fails if the directory has data already. It uses only the options that come from cluster.yml, and
+// Logger.
 func Restore(o Options, from *backup.Reader, tell Survey) error {
 	return restore(o, backupOrigin(from, o.DataDir), tell)
 }
 
-// RestoreEmpty is [Restore] without a backup. The new cluster has no memberships, and succeeds the one with that
-// incarnation. With its hash key, [Node.Resync] can apply its suppressions. If that is zero, a new one is drawn.
+// RestoreEmpty is [Restore] without a backup. The new cluster has no memberships, and succeeds the cluster with the given
+// incarnation. With the old cluster's hashKey, [Node.Resync] can apply the old suppressions. If hashKey is zero, a random
+// key is generated.
 func RestoreEmpty(o Options, incarnation string, hashKey [16]byte) error {
 	if hashKey == [16]byte{} {
 		_, _ = rand.Read(hashKey[:]) // never fails
@@ -192,13 +195,13 @@ func successor(o Options, s cluster.State, incarnation, instance string) *cluste
 	birth.Ancestors = append([]cluster.Ancestor{{Incarnation: birth.Incarnation}}, birth.Ancestors...)
 	birth.Incarnation, birth.Founders = incarnation, []cluster.Founder{{ID: self.ID, Instance: instance}}
 	birth.SnapshotTag = ""
-	if s.Settings.OutboxBytesMax == 0 { // so that it is a change, if the new one has PostgreSQL
+	if s.Settings.OutboxBytesMax == 0 { // so that PostgreSQL, if the new cluster has it, counts as a change of the file
 		file = file.WithOutboxOf(s.Settings)
 	}
-	if !s.IsPlaced() { // the same
+	if !s.IsPlaced() { // likewise for the settings of growth
 		file.Growth = cluster.Growth{}
 	}
-	if old := s.FileSettings(); old.ExpiryStepSeconds == 0 { // the same; releases before 0.7.0 have the step only in cluster.yml
+	if old := s.FileSettings(); old.ExpiryStepSeconds == 0 { // likewise; releases before 0.7.0 have the step only in cluster.yml
 		file.ExpiryStepSeconds, file.ExpiryStepForAll = 0, old.ExpiryStepForAll
 	}
 	s.Settings.ProtectedSegments = s.Settings.ProtectedSegments.With(file.ProtectedSegments)

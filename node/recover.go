@@ -20,8 +20,10 @@ import (
 	"headcount/raftgroup"
 )
 
-// Recover makes a stopped node a cluster of one with all that it has, and that the data directories of other nodes
-// have: of each shard the replica that is furthest, or the first that keeps lost writes. Unless that is confirmed, it only tells what they have.
+// Recover turns a stopped node into a new single-node cluster, from its own data directory and the data directories of other
+// nodes, whose paths are in others. For each shard it takes the most advanced replica, or the first replica that keeps lost
+// writes. If confirmed is false, Recover only reports the shards to tell. It fails if no directory has some shard, or if
+// data that an earlier recovery set aside is still there.
 func Recover(ctx context.Context, o Options, others []string, confirmed bool, tell Survey) error {
 	return withSurvivors(o, others, func(s *survivors) error {
 		own := s.nodes[0]
@@ -58,7 +60,7 @@ func withSurvivors(o Options, others []string, use func(*survivors) error) (err 
 		if err != nil {
 			return err
 		}
-		defer func() { _ = other.Close() }() // only its lock
+		defer func() { _ = other.Close() }() // it holds only the directory's lock
 		s.add(other)
 	}
 	return use(s)
@@ -68,7 +70,7 @@ func withSurvivors(o Options, others []string, use func(*survivors) error) (err 
 type survivors struct {
 	options  Options
 	nodes    []*datadir.Dir // this node's comes first
-	document cluster.State  // the newest of theirs
+	document cluster.State  // the newest of their documents
 	half     *fsm.Machine   // the child of a split that was under way, as its parent makes it
 	kept     map[int]bool   // see [origin]
 }
@@ -133,7 +135,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 	return furthest, nil
 }
 
-// adopt keeps the child of a split that was under way, even if that had not reached the document yet.
+// adopt keeps the child of a split that was under way, even if the split had not reached the document yet.
 func (s *survivors) adopt(parent, child int, build func() *fsm.Machine) {
 	if _, splitting := s.document.Splitting(); !splitting && child == len(s.document.Shards) {
 		s.document.Shards = append(slices.Clip(s.document.Shards), cluster.Shard{Parent: parent, New: true})

@@ -7,9 +7,9 @@ import (
 	"headcount/node/internal/resync"
 )
 
-// Resync makes the cluster equal to PostgreSQL, and returns its progress as lines of JSON. Closing that ends the run.
-// Unless forced, it fails without a change if PostgreSQL does not look like a whole copy. The error is a *NotApplied,
-// a *Busy or a *Refused.
+// Resync makes the cluster equal to PostgreSQL, and returns a stream of its progress as lines of JSON. Closing the stream
+// ends the run. Unless forced, it fails without a change if PostgreSQL does not look like a whole copy. The error is a
+// *NotApplied, a *Busy or a *Refused.
 func (n *Node) Resync(force bool) (io.ReadCloser, error) {
 	return n.startResync(resync.Options{Force: force})
 }

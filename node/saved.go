@@ -2,8 +2,8 @@ package node
 
 import "headcount/internal/saved"
 
-// SavedAudiences returns the definitions that this node has. It first catches up with the cluster if the read is
-// linearizable, or if name is not empty and not among them.
+// SavedAudiences returns the definitions of the saved audiences, as this node has them. It first catches up with the cluster
+// if the read is linearizable, or if name is not empty and not among them. The error is a *Behind if catching up fails.
 func (n *Node) SavedAudiences(r Read, name string) (*saved.Catalog, error) {
 	return n.audiences.Catalog(n.ctx, r.Linearizable, name)
 }
@@ -18,8 +18,9 @@ func (n *Node) SavedHistory(r Read, a *saved.Audience, from, to int64) (saved.Hi
 	return n.reader.SavedHistory(r, a, from, to)
 }
 
-// SaveAudience stores the Name, Q and Description of d in place of the definition with the revision was, 0 for none. The
-// error is a *Refused if the audience has another revision, or else an *Invalid, a *NotApplied or an *Unknown.
+// SaveAudience stores the Name, Q and Description of d, and returns the stored definition. was is the revision of the
+// definition to replace, or 0 to create an audience. The error is a *Refused if the audience has another revision, or else
+// an *Invalid, a *NotApplied or an *Unknown.
 func (n *Node) SaveAudience(d saved.Definition, was uint64) (saved.Definition, error) {
 	if d.Q == "" {
 		return d, &Invalid{Reason: "nothing was saved: the audience needs an expression"}
@@ -27,7 +28,8 @@ func (n *Node) SaveAudience(d saved.Definition, was uint64) (saved.Definition, e
 	return n.changeAudience(d, was)
 }
 
-// DeleteAudience deletes a saved audience, which ends its history. It fails as [Node.SaveAudience] does.
+// DeleteAudience deletes a saved audience, which ends its history. was is the audience's present revision. It fails as
+// [Node.SaveAudience] does.
 func (n *Node) DeleteAudience(name string, was uint64) error {
 	_, err := n.changeAudience(saved.Definition{Name: name}, was)
 	return err

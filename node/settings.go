@@ -12,11 +12,10 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates what changes in
-// its own.
+// TakeFile tells the node what its cluster.yml says now. The cluster group's leader replicates the changes to its own file.
 func (n *Node) TakeFile(s cluster.Settings) { n.topology.TakeFile(s) }
 
-// Settings returns those that are in force.
+// Settings returns the replicated settings that are in force.
 func (n *Node) Settings() cluster.Settings { return n.document.Newest().Settings }
 
 // ExpiryStep returns how the expiries of writes are to be rounded. Until all nodes are upgraded, the cluster's document
@@ -54,7 +53,8 @@ func (n *Node) Set(key, value string) error {
 	return n.awaitRouting(ctx)
 }
 
-// checkSetting says why this cluster cannot take a setting, which needs a version of the protocol.
+// checkSetting returns an error if this cluster cannot take a setting. version is the protocol version that the setting
+// needs.
 func (n *Node) checkSetting(s cluster.Setting, version int) error {
 	switch replicas := s.Key == "cluster.replicas"; {
 	case replicas && (s.In.Replicas < 1 || s.In.Replicas > n.options.VotersMax):
@@ -64,5 +64,5 @@ func (n *Node) checkSetting(s cluster.Setting, version int) error {
 	case cluster.IsGrowthKey(s.Key) && !n.isPlaced():
 		return topology.ErrNotPlaced
 	}
-	return n.peers.Require(max(version, peers.VersionLists)) // which brought the command
+	return n.peers.Require(max(version, peers.VersionLists)) // the version that introduced the command
 }

@@ -21,7 +21,7 @@ import (
 )
 
 // RestoreShare gives a node without data its share of a backup: the replicas that it is to hold in a cluster of all
-// o.Founders. zones has their zones by ID. It has one shard in memory at a time, and fails if the share does not fit
+// o.Founders. zones has the founders' zones by ID. It has one shard in memory at a time, and fails if the share does not fit
 // o.MemoryLimit. It returns the numbers of the shards that it has kept.
 //
 // Every founder does this by itself, and computes the same placement. A share is no cluster yet: it has no
@@ -143,7 +143,7 @@ func (s *share) checkFits(usedBytes int64) error {
 	return nil
 }
 
-// budget returns what memberships may take on this node if it holds so many shards; 0: it has no limit.
+// budget returns how many bytes memberships may take on this node if it holds the given number of shards; 0: no limit.
 func (s *share) budget(shards int) int64 {
 	env := capacity.Env{QueueBytesMax: s.options.QueueBytesMax, OutboxMemoryBytes: s.options.OutboxMemoryBytes}
 	return env.BudgetOf(s.options.MemoryLimit, shards)

@@ -9,8 +9,9 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Split has the shards with the most users split until there are so many. It returns when the cluster has noted
-// that. The error is an *Invalid, a *Refused, a *NotApplied or an *Unknown.
+// Split asks the cluster to split its largest shards until it has the given number of shards. It returns when the cluster
+// has recorded the request; the splits follow in the background. The error is an *Invalid, a *Refused, a *NotApplied or an
+// *Unknown.
 func (n *Node) Split(shards int) error {
 	if shards < 1 || shards > cluster.ShardsMax {
 		return &Invalid{Reason: fmt.Sprintf("a cluster has 1 to %d shards: nothing was split", cluster.ShardsMax)}

@@ -16,17 +16,17 @@ import (
 // nodes is as old as their last report, peers.ReportEvery as a rule; what it says of the
 // answering node's own replicas is exact, index and digest taken together.
 type Status struct {
-	Cluster    ClusterStatus     `json:"cluster"`
-	AnsweredBy string            `json:"answeredBy"`
-	Findings   []Finding         `json:"findings"` // all that is wrong, the worst first
-	Nodes      []NodeStatus      `json:"nodes"`
-	Shards     []ShardStatus     `json:"shards"`
-	Tick       TickStatus        `json:"tick"`
-	Copy       CopyStatus        `json:"copy,omitzero"`       // if the cluster copies to PostgreSQL
-	Postgres   any               `json:"postgres,omitempty"`  // filled in by who knows
-	Settings   map[string]string `json:"settings,omitempty"`  // the same; by their keys in cluster.yml
+	Cluster    ClusterStatus     `json:"cluster"`             // the cluster as a whole
+	AnsweredBy string            `json:"answeredBy"`          // the ID of the node that made this status
+	Findings   []Finding         `json:"findings"`            // all that is wrong, the worst first
+	Nodes      []NodeStatus      `json:"nodes"`               // sorted by ID
+	Shards     []ShardStatus     `json:"shards"`              // by shard number
+	Tick       TickStatus        `json:"tick"`                // the tick schedule
+	Copy       CopyStatus        `json:"copy,omitzero"`       // zero unless the cluster copies to PostgreSQL
+	Postgres   any               `json:"postgres,omitempty"`  // the state of PostgreSQL; the caller fills it in
+	Settings   map[string]string `json:"settings,omitempty"`  // by their keys in cluster.yml; the caller fills them in
 	Warnings   []string          `json:"warnings,omitempty"`  // what is wrong with the clocks, or with the whole cluster
-	Placement  []string          `json:"placement,omitempty"` // and with where the shards are
+	Placement  []string          `json:"placement,omitempty"` // what is wrong with where the shards are
 
 	PlacementSegments []string `json:"-"` // the titles in Placement, which some tokens may not see
 }
@@ -34,69 +34,69 @@ type Status struct {
 // Finding is one thing that is wrong with the cluster.
 type Finding = finding.Finding
 
-// ClusterStatus is the cluster as a whole.
+// ClusterStatus describes the cluster as a whole.
 type ClusterStatus struct {
-	Name               string `json:"name"`
-	Incarnation        string `json:"incarnation"`
-	Shards             int    `json:"shards"`
-	BucketWidthSeconds int64  `json:"bucketWidthSeconds"`
-	Leader             string `json:"leader"`   // of the cluster group
-	Diverged           int64  `json:"diverged"` // times that a replica's digest differed
-	Version            int    `json:"version"`  // that all nodes have
+	Name               string `json:"name"`               // cluster.name
+	Incarnation        string `json:"incarnation"`        // a random ID, which a restore or a recovery changes
+	Shards             int    `json:"shards"`             // the number of shards
+	BucketWidthSeconds int64  `json:"bucketWidthSeconds"` // the width of an expiry bucket
+	Leader             string `json:"leader"`             // the ID of the cluster group's leader
+	Diverged           int64  `json:"diverged"`           // how often this node saw replicas with different digests
+	Version            int    `json:"version"`            // the protocol version that all nodes have
 }
 
-// NodeStatus is one node.
+// NodeStatus describes one node. HTTP, Peer and Gossip are its addresses.
 type NodeStatus struct {
 	ID            string            `json:"id"`
 	HTTP          string            `json:"http"`
 	Peer          string            `json:"peer"`
 	Gossip        string            `json:"gossip"`
-	State         cluster.NodeState `json:"state"`
-	Zone          string            `json:"zone,omitempty"`
-	Silent        bool              `json:"silent,omitempty"`   // for cluster.replace_after
+	State         cluster.NodeState `json:"state"`              // joining, member or leaving
+	Zone          string            `json:"zone,omitempty"`     // the node's failure zone
+	Silent        bool              `json:"silent,omitempty"`   // the node has not answered for cluster.replace_after
 	Drained       bool              `json:"drained,omitempty"`  // see [Node.SetDrained]
-	Release       string            `json:"release,omitempty"`  // of its program
-	Version       int               `json:"version,omitempty"`  // of its messages and log entries; 0: it was not heard lately
-	Alive         bool              `json:"alive"`              // it reported lately
-	Gossips       bool              `json:"gossips"`            // gossip believes it alive
-	ClockOffsetMs int64             `json:"clockOffsetMs"`      // ahead of the cluster's time
+	Release       string            `json:"release,omitempty"`  // the release of the node's program
+	Version       int               `json:"version,omitempty"`  // the node's protocol version; 0: not heard lately
+	Alive         bool              `json:"alive"`              // the node has reported lately
+	Gossips       bool              `json:"gossips"`            // gossip considers the node alive
+	ClockOffsetMs int64             `json:"clockOffsetMs"`      // how far its clock is ahead of the cluster's time
 	NotReady      []string          `json:"notReady,omitempty"` // why clients should use other nodes
 	Vitals        *Vitals           `json:"vitals,omitempty"`   // nil: it is dead, of an older release, or has only just started
 	Notices
 }
 
-// ShardStatus is one shard.
+// ShardStatus describes one shard. Term, Copied, Watermark and LastTick come from its leader's report.
 type ShardStatus struct {
-	Shard  int    `json:"shard"`
-	Leader string `json:"leader"`
-	Term   uint64 `json:"term"`
+	Shard  int    `json:"shard"`  // the shard's number
+	Leader string `json:"leader"` // the leader's node ID; "": none is known
+	Term   uint64 `json:"term"`   // the leader's Raft term
 	Copied
-	Watermark int64     `json:"watermark"`
-	LastTick  int64     `json:"lastTick"`
-	Replicas  []Replica `json:"replicas"`
+	Watermark int64     `json:"watermark"` // the end of the last expiry bucket that was drained
+	LastTick  int64     `json:"lastTick"`  // the scheduled instant of the last tick
+	Replicas  []Replica `json:"replicas"`  // the replicas on the nodes that answer
 
-	Voters    []string `json:"voters"` // see [cluster.Shard]
-	Arriving  []string `json:"arriving,omitempty"`
-	Departing []string `json:"departing,omitempty"`
-	New       bool     `json:"new,omitempty"`
+	Voters    []string `json:"voters"`              // the nodes that are to vote: see [cluster.Shard]
+	Arriving  []string `json:"arriving,omitempty"`  // the voters that the shard is moving to, which may not vote yet
+	Departing []string `json:"departing,omitempty"` // the nodes that the shard is moving away from
+	New       bool     `json:"new,omitempty"`       // the shard is still being created
 	Splitting bool     `json:"splitting,omitempty"` // its replicas prepare a split
 }
 
-// Copied is how far PostgreSQL has a shard, as its leader knows.
+// Copied describes how far a shard has been copied to PostgreSQL, as its leader knows.
 type Copied = peers.Copied
 
 // Replica is one shard's copy on one node.
 type Replica = peers.Replica
 
-// TickStatus is the schedule.
+// TickStatus describes the schedule of the ticks.
 type TickStatus struct {
-	Schedule string `json:"schedule"`
-	TimeZone string `json:"timeZone"`
-	Last     int64  `json:"last"` // of the shard that is furthest behind; 0 before the first
-	Next     int64  `json:"next"`
+	Schedule string `json:"schedule"` // the schedule's expression
+	TimeZone string `json:"timeZone"` // the time zone in which the schedule is read
+	Last     int64  `json:"last"`     // the last tick of the shard that is furthest behind; 0 before the first
+	Next     int64  `json:"next"`     // when the next tick is due; 0: not known
 }
 
-// Status describes the cluster as this node sees it.
+// Status describes the cluster as this node sees it. Nodes and Shards are empty until the node is in a cluster.
 func (n *Node) Status() Status {
 	state := n.document.Newest()
 	s := Status{

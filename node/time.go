@@ -23,8 +23,8 @@ func (n *Node) keepClock(ctx context.Context) {
 	})
 }
 
-// logTime returns the latest time in the logs of this node's shards and in the others' reports, since 1970; 0
-// until it has caught up with those that are not down.
+// logTime returns the latest time in the logs of this node's shards and in the others' reports, since 1970; 0 if the
+// cluster's time is certain, or until this node has caught up with the shards that are not down.
 func (n *Node) logTime() (latest time.Duration) {
 	c := n.shards.Core()
 	if c == nil || n.clock.IsCertain() {
@@ -45,7 +45,7 @@ func (n *Node) logTime() (latest time.Duration) {
 	return latest
 }
 
-// Now returns the cluster's time.
+// Now returns the cluster's time. Until that is known, it returns this machine's time: see [Node.CheckTime].
 func (n *Node) Now() time.Time { return n.clock.Time() }
 
 // followSchedule has ticks follow the schedule in these settings.

@@ -8,8 +8,9 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// BeginUpload begins an upload with a lease in seconds. Its records go to [Node.WriteAll]. The error is a *Refused until all
-// nodes are upgraded. All later requests fail with a *NotFound once the upload has ended.
+// BeginUpload opens an upload with a lease in seconds. targets are the segments that the upload may replace. Pass the
+// upload's records to [Node.WriteAll]. The error is a *Refused if a target is protected or not all nodes are upgraded, a
+// *NotApplied or an *Unknown. Once the upload has ended, requests about it fail with a *NotFound.
 func (n *Node) BeginUpload(id upload.ID, lease int64, targets []string) error {
 	c, err := n.shards.Writable()
 	if err != nil {
@@ -32,7 +33,8 @@ func (n *Node) BeginUpload(id upload.ID, lease int64, targets []string) error {
 	return n.uploads.Begin(n.ctx, id, lease, targets)
 }
 
-// RenewUpload begins the lease anew, and adds targets.
+// RenewUpload restarts an upload's lease, and adds targets to the segments that it may replace. The error is a *NotFound if
+// the upload has ended, a *Refused if a target is protected, a *NotApplied or an *Unknown.
 func (n *Node) RenewUpload(id upload.ID, targets []string) error {
 	if _, err := n.shards.BornWithTime(); err != nil {
 		return err
@@ -43,13 +45,15 @@ func (n *Node) RenewUpload(id upload.ID, targets []string) error {
 	return n.uploads.Renew(n.ctx, id, targets)
 }
 
-// UploadTally returns what has happened since an upload began.
+// UploadTally counts what has happened since an upload began: its own memberships, and the later writes of others. The error
+// is a *NotFound if the upload has ended, or a *NotApplied.
 func (n *Node) UploadTally(id upload.ID) (upload.Tally, error) {
 	p, err := n.uploads.Progress(n.ctx, id, "")
 	return p.Tally, err
 }
 
-// EndUpload ends an upload, if it is open. The segments that it has not replaced stay as they are.
+// EndUpload ends an upload, if it is open. The segments that it has not replaced stay as they are. The error is a
+// *NotApplied or an *Unknown.
 func (n *Node) EndUpload(id upload.ID) error {
 	if _, err := n.shards.BornWithTime(); err != nil {
 		return err

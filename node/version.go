@@ -8,7 +8,7 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// announceVersion raises [cluster.State.Version] as soon as all nodes have this one.
+// announceVersion raises [cluster.State.Version] as soon as all nodes have this program's protocol version.
 func (n *Node) announceVersion(ctx context.Context) {
 	for ctx.Err() == nil && !n.options.keepsWayBack && !n.peers.InForce(peers.Version) {
 		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.Version) == nil {

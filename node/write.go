@@ -12,12 +12,12 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Then is told what became of a write: what [Node.Write] returns.
+// Then is a callback that gets the result of a write: the values that [Node.Write] returns.
 type Then = write.Then
 
-// Write makes one change and waits until it is committed and applied by its
-// shard's leader. The error is nil, a *NotApplied or an *Unknown. The record's
-// bytes are not kept.
+// Write makes one change and waits until it is committed and applied by its shard's leader. It returns the record's status,
+// and the log position that a read can ask for to see the change. The error is nil, a *NotApplied or an *Unknown. The
+// record's bytes are not kept.
 func (n *Node) Write(r fsm.Record) (fsm.Status, ShardIndex, error) {
 	t, err := n.add(r, nil)
 	if err != nil {
@@ -26,9 +26,9 @@ func (n *Node) Write(r fsm.Record) (fsm.Status, ShardIndex, error) {
 	return t.Wait()
 }
 
-// Submit begins what [Node.Write] does, and does not wait. It has then called once: from
-// another goroutine, which calls others after it, so it must not block; or before it
-// returns, where the write is refused.
+// Submit starts a write like [Node.Write], but does not wait for it. The callback then is called exactly once with the
+// result. If the write is refused at once, the call happens before Submit returns. Otherwise it happens on a goroutine that
+// runs other callbacks too, so the callback must not block.
 func (n *Node) Submit(r fsm.Record, then Then) {
 	if _, err := n.add(r, then); err != nil {
 		then(0, ShardIndex{}, err)
@@ -81,18 +81,18 @@ func (n *Node) add(r fsm.Record, then Then) (write.Ticket, error) {
 	return c.ShardOf(r.ID).Add(write.Small, r, then, false)
 }
 
-// WriteAll makes many changes and waits for all of them. The result is that of their order:
-// only changes of one kind, where it makes no difference, may overtake each other.
-// It sets statuses[i] for each record,
-// and returns the highest index of each shard, shards ascending. The error is the first
-// failure, a *NotApplied or an *Unknown: the statuses say which records it concerns.
+// WriteAll makes many changes and waits for all of them. The effect is as if they were applied in order: only changes of one
+// kind, where it makes no difference, may overtake each other. statuses must be as long as records. WriteAll sets
+// statuses[i] for each record, and returns a version: the highest index written in each shard, sorted by shard. The error is
+// the first failure, a *NotApplied or an *Unknown: the statuses say which records it concerns.
 //
-// All records or none belong to one upload: see [Node.BeginUpload].
+// Either all records belong to the same upload, or none belongs to any: see [Node.BeginUpload]. With an upload, the error
+// may also be a *NotFound or a *Refused.
 func (n *Node) WriteAll(records []fsm.Record, statuses []fsm.Status) ([]ShardIndex, error) {
 	return n.writeAll(records, statuses, make([]write.Ticket, len(records)))
 }
 
-// writeAll leaves the tickets of the records that were queued.
+// writeAll is [Node.WriteAll], and also stores in tickets the ticket of each record that was queued.
 func (n *Node) writeAll(records []fsm.Record, statuses []fsm.Status, tickets []write.Ticket) ([]ShardIndex, error) {
 	c, err := n.shards.Writable()
 	uploaded := len(records) > 0 && records[0].Upload != 0

@@ -19,7 +19,7 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Keeper is one node's part in that. Its methods may be called from any goroutine.
+// Keeper saves, counts and serves the saved audiences on one node. Its methods may be called from any goroutine.
 type Keeper struct {
 	read.Env
 	reader   *read.Reader
@@ -46,8 +46,8 @@ func New(reader *read.Reader, tp *topology.Topology, logger *slog.Logger) *Keepe
 	return k
 }
 
-// Catalog returns all definitions. name, unless empty, is one that the caller expects: it may have been saved through
-// another node a moment ago.
+// Catalog returns all definitions. name, unless empty, is an audience that the caller expects: it may have been saved
+// through another node a moment ago.
 func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*saved.Catalog, error) {
 	if _, err := k.Shards.Born(); err != nil {
 		return nil, err
@@ -65,7 +65,7 @@ func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*
 	return k.Document.Catalog(), nil
 }
 
-// sync is [topology.Topology.Sync]. That costs the cluster group an entry, so all who wait for one share the next.
+// sync is [topology.Topology.Sync]. Each sync costs the cluster group an entry, so all callers that wait share the next one.
 func (k *Keeper) sync(ctx context.Context) error {
 	asked, s := time.Now(), &k.lastSync
 	s.Lock()

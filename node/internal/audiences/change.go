@@ -13,8 +13,8 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Change replaces the definition that has the revision was, 0 for none, and returns the new one. One without Q deletes
-// the audience. The caller has read was from this node.
+// Change replaces the definition that has the revision was, 0 for none, and returns the new one. A definition without Q
+// deletes the audience. The caller has read was from this node.
 func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (saved.Definition, error) {
 	if err := k.Peers.Require(peers.VersionSaved); err != nil {
 		return d, err

@@ -34,7 +34,7 @@ func (l *emptyList) set(titles []string, now int64) {
 	l.titles, l.looked = titles, true
 }
 
-// WatchExclusions keeps [Keeper.Findings] until ctx ends.
+// WatchExclusions keeps [Keeper.Findings] up to date until ctx ends.
 func (k *Keeper) WatchExclusions(ctx context.Context) {
 	var e emptiness
 	wait.Every(ctx, exclusionsEvery, func() {

@@ -30,7 +30,7 @@ func (l latest) with(asOf int64, counts saved.Counts) *latest {
 	return &l
 }
 
-// Count returns what the last pass has found, if it has counted the audience's present expression.
+// Count returns an audience's count from the last pass, if that pass has counted the audience's present expression.
 func (k *Keeper) Count(a *saved.Audience) (c saved.Count, counted bool) {
 	l := k.latest.Load()
 	c, counted = l.byExpression[a.Defined]
@@ -55,13 +55,13 @@ func (k *Keeper) fetchLatest(ctx context.Context, from string) {
 	defer cancel()
 	had := k.latest.Load()
 	reply, err := k.Peers.Call(ctx, from, peers.KindSavedCounts, had.sum[:])
-	// A new leader may have older ones at first. The cluster's time may have been set back, too.
+	// A new leader may have older counts at first. The cluster's time may have been set back, too.
 	if asOf, counts := saved.ReadNote(reply); err == nil && asOf > 0 && (asOf >= had.asOf || had.asOf > k.Clock.Now()) {
 		k.latest.CompareAndSwap(had, had.with(asOf, counts))
 	}
 }
 
-// tellLatest leaves out the counts if the other node has their sum.
+// tellLatest answers another node's request for the latest counts. It leaves them out if that node has sent their checksum.
 func (k *Keeper) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
 	l := k.latest.Load()
 	if bytes.Equal(sum, l.sum[:]) {
@@ -70,7 +70,7 @@ func (k *Keeper) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
 	return saved.Note(l.asOf, l.counts), nil
 }
 
-// WriteMetrics appends those of saved audiences in the Prometheus text format.
+// WriteMetrics appends the metrics of saved audiences in the Prometheus text format.
 func (k *Keeper) WriteMetrics(w io.Writer) {
 	metrics.WriteGaugeUint64(w, "headcount_saved_audiences", uint64(len(k.Document.Newest().Audiences)))
 	metrics.WriteGaugeUint64(w, "headcount_saved_audiences_as_of_seconds", uint64(k.latest.Load().asOf))

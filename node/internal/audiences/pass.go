@@ -20,7 +20,7 @@ type counter struct {
 	shard  *replica.Replica
 	passes *read.Passes
 	budget budget
-	failed bool  // the last pass has
+	failed bool  // the last pass has failed
 	noted  int64 // the last tick that needs no pass
 }
 

@@ -35,13 +35,14 @@ type Env struct {
 	Logger   *slog.Logger
 }
 
-// Guard is what one node knows of the memory of all. Its methods may be called from any goroutine.
+// Guard tracks the memory of all nodes, and refuses the writes that would not fit. Its methods may be called from any
+// goroutine.
 type Guard struct {
 	Env
 	limit   atomic.Int64
 	budget  atomic.Int64
 	full    atomic.Pointer[fullMemory]       // nil: puts are taken
-	short   atomic.Pointer[fault.NotApplied] // nil: those of drafts are taken too
+	short   atomic.Pointer[fault.NotApplied] // nil: puts to drafts are taken too
 	refused finding.Refusals
 
 	busy [cluster.ShardsMax]atomic.Bool // the shards that this node leads, and whose rate asks for the memory of a split
@@ -53,13 +54,13 @@ func (gd *Guard) SetLimit(bytes int64) { gd.limit.Store(bytes) }
 // Limit returns what [Guard.SetLimit] has set.
 func (gd *Guard) Limit() int64 { return gd.limit.Load() }
 
-// Budget returns that of this node, 0 if it has no limit.
+// Budget returns how many bytes memberships may take on this node, 0 if it has no limit.
 func (gd *Guard) Budget() int64 { return gd.budget.Load() }
 
 // IsFull reports whether puts are refused.
 func (gd *Guard) IsFull() bool { return gd.full.Load() != nil }
 
-// Findings says so while they are.
+// Findings returns the finding that memory is full, while puts are refused.
 func (gd *Guard) Findings() []finding.Finding {
 	if full := gd.full.Load(); full != nil {
 		return []finding.Finding{full.finding.At(gd.refused.Latest(gd.Clock.Now()))}

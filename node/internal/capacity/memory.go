@@ -56,7 +56,7 @@ func (o *Env) ceilingFor(limit int64, shards int) int64 {
 	return max(limit-memoryBase-int64(shards)*memoryPerShard, o.roomFor(limit, shards))
 }
 
-// fullMemory is a node's memory being full, for clients and for operators.
+// fullMemory describes a node whose memory is full: a refusal for clients, and a finding for operators.
 type fullMemory struct {
 	refusal *fault.NotApplied
 	finding finding.Finding
@@ -71,7 +71,8 @@ func newFullMemory(id string, budget, limit int64) *fullMemory {
 // reserveOf returns by how much the order values of removals may exceed a budget: an opt-out must not wait for memory.
 func reserveOf(budget int64) int64 { return budget / 4 }
 
-// Admit refuses what may need more memory while that is full, and drafts while it is short.
+// Admit returns a *fault.NotApplied for a record that may need more memory while memory is full, and for a put to a draft
+// while memory is short.
 func (gd *Guard) Admit(r fsm.Record) error {
 	if short := gd.short.Load(); short != nil && fillsDraft(&r) {
 		return short
@@ -116,7 +117,7 @@ func (gd *Guard) endCostlyBackups(c *shards.Core) {
 }
 
 // whoIsFull names the first node whose shards exceed its budget, if there is one. A node that is known to be full comes
-// before one of which that is only estimated. It also notes whether any is short.
+// before one of which that is only estimated. It also notes whether any node is short of memory.
 func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory {
 	var known, estimated *fullMemory
 	var short *fault.NotApplied
@@ -166,9 +167,9 @@ func (gd *Guard) whoIsFull(c *shards.Core, gauges map[string]*gauge) *fullMemory
 	return full
 }
 
-// gauge is what is known of one node's memory. What that node reports is true, but too old to stop bulk writes in time.
-// An estimate by the replicas and mirrors here is recent, but wrong by what either node has not swept yet. So the
-// report counts, and the estimate adds what may have been written since.
+// gauge is what is known of one node's memory. What the node reports is true, but too old to stop bulk writes in time. An
+// estimate by the replicas and mirrors here is recent, but wrong by what either node has not swept yet. So the report
+// counts, and the estimate adds what may have been written since.
 type gauge struct {
 	limit  int64
 	recent []estimate // of the last [reportedMemoryAge], the oldest first

@@ -9,7 +9,7 @@ import (
 	"headcount/node/internal/shards"
 )
 
-// Load returns what [cluster.Plan] needs. It is not known while a node's zone is on its way into the document.
+// Load returns what [cluster.Plan] needs. The load is not known while a node's zone is on its way into the document.
 func (gd *Guard) Load() (load cluster.Load, known bool) {
 	c := gd.Shards.Core()
 	if c == nil {
@@ -34,8 +34,8 @@ func (gd *Guard) Load() (load cluster.Load, known bool) {
 	return load, known
 }
 
-// Room returns what this node knows of the memory of all. One that is down has the limit that it last reported; one
-// that was never heard is taken to be like this one.
+// Room returns what this node knows of the memory of all nodes. A node that is down has the limit that it last reported; a
+// node that was never heard is assumed to have this node's limit.
 func (gd *Guard) Room(c *shards.Core) cluster.Room {
 	room := cluster.Room{Limits: make(map[string]int64), Budget: gd.budgetFor, Ceiling: gd.ceilingFor}
 	room.Load, _ = gd.Load()

@@ -1,5 +1,5 @@
-// Package checks has the cluster compare itself with its copy in PostgreSQL, by package compare. That is the net for
-// every cause of a wrong copy that nothing else notices. The leader of shard 0 does it, and the document keeps the result.
+// Package checks has the cluster compare itself with its copy in PostgreSQL, by package compare. The check catches every
+// cause of a wrong copy that nothing else notices. The leader of shard 0 runs it, and the document keeps the result.
 package checks
 
 import (
@@ -30,8 +30,8 @@ import (
 
 const (
 	lookEvery  = time.Second
-	firstAfter = 10 * time.Minute // from the claim: an upgrade is over by then
-	againAfter = time.Hour        // a difference
+	firstAfter = 10 * time.Minute // counted from the claim: an upgrade is over by then
+	againAfter = time.Hour        // after a check that has found a difference
 	patience   = 6 * time.Hour    // for the copy to catch up, as after a nightly import
 	rest       = 9                // times as long as a step of a check has taken
 	backlogMax = 20_000           // rows, two ordinary flushes: with more, the copy needs all that PostgreSQL can do
@@ -40,11 +40,11 @@ const (
 	changingMin = 15 * time.Second
 	changingMax = time.Hour
 
-	noticeMax = 2 * time.Second // for which a list waits until the document has what it has found
+	noticeMax = 2 * time.Second // how long a list waits for the document to record a difference
 
 )
 
-// Checker is a node's part in the checks.
+// Checker runs the checks on one node, and turns their results into findings.
 type Checker struct {
 	Every    time.Duration         // 0: never
 	Database *memberlists.Database // nil: there is none
@@ -58,7 +58,7 @@ type Checker struct {
 	Logger   *slog.Logger
 }
 
-// Lead is a duty of the leader of shard 0. It claims the database, and checks it whenever that is due.
+// Lead is a duty of the leader of shard 0. It claims the database, and checks it whenever a check is due.
 func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 	for ; ctx.Err() == nil && k.Database != nil; wait.Pause(ctx, lookEvery) {
 		switch s := k.Document.Newest(); {
@@ -110,7 +110,7 @@ func (k *Checker) unchecked(c cluster.Copy) time.Duration {
 	return time.Duration(k.Clock.Now()-max(c.Claimed, c.Check.At)) * time.Second
 }
 
-// check ends early if a new one is asked for.
+// check compares the cluster with its copy once, and records the result. It ends early if a new check is asked for.
 func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.State) error {
 	var watching sync.WaitGroup
 	defer wait.For(&watching)

@@ -39,7 +39,7 @@ func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
 	})
 }
 
-// settle takes one look. It counts how often it has seen the latest receipt of each segment.
+// settle examines the ledger once. It counts how often it has seen the latest receipt of each segment.
 func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglayout.Receipt]int) (map[pglayout.Receipt]int, error) {
 	ledger, has, err := k.Database.Ledger(ctx, s.Birth.Incarnation)
 	if err != nil || len(ledger) == 0 || len(has.Gaps) > 0 { // with gaps nobody is listed, and a later backup may still close them
@@ -64,7 +64,7 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 		switch {
 		case whole && latest.Number > 0, isTemporary(title):
 			served = append(served, receipts...)
-		case !whole && slices.Contains(s.Copy.Incomplete.Copied, title): // they tell the next cluster, if this one is lost too
+		case !whole && slices.Contains(s.Copy.Incomplete.Copied, title): // the receipts stay, in case this cluster is lost too
 		case !suspect && looks[latest] <= steadyLooks, mayComplete(title):
 		case suspect:
 			lost = append(lost, title)
@@ -75,7 +75,7 @@ func (k *Checker) settle(ctx context.Context, s *cluster.State, before map[pglay
 	return looks, errors.Join(k.recordIncomplete(ctx, s, lost), k.Database.DropReceipts(ctx, served))
 }
 
-// isTemporary reports whether nobody lists a segment. Each shard may empty such a one by itself.
+// isTemporary reports whether nobody lists a segment. Each shard may empty such a segment by itself.
 func isTemporary(title string) bool { return draft.OwnerOf(title) != draft.Nobody }
 
 // ownShards leaves out the cursors of shards that were split off after the state to which the nodes' disks have returned.
@@ -114,9 +114,9 @@ func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles
 	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
 }
 
-// FindIncomplete is for a resync, when PostgreSQL has its mark. It returns the incomplete segments, and records them
-// unless the run is dry. smaller has those with fewer members in PostgreSQL than in the cluster: if one was replaced while
-// there is a gap, that may have taken a part of the new list.
+// FindIncomplete is for a resync, when PostgreSQL has its mark. It returns the incomplete segments, and records them unless
+// the run is dry. smaller has the segments with fewer members in PostgreSQL than in the cluster: if one was replaced while
+// there is a gap, the gap may have taken a part of the new list.
 func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool) ([]string, error) {
 	s := k.Document.Newest()
 	if k.Database == nil || !k.Peers.InForce(peers.Version060) {
@@ -155,7 +155,7 @@ func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool
 	return titles, nil
 }
 
-// Emptied says that all shards have emptied a segment, which is thus whole.
+// Emptied records that all shards have emptied a segment, so that it no longer counts as incomplete.
 func (k *Checker) Emptied(ctx context.Context, title string) error {
 	if !slices.Contains(k.Document.Newest().Copy.Incomplete.Titles(), title) {
 		return nil

@@ -36,7 +36,7 @@ import (
 	"headcount/cluster"
 )
 
-// Clock is the cluster's time as one node keeps it. Its methods may be called from any goroutine.
+// Clock keeps the cluster's time on one node. Its methods may be called from any goroutine.
 type Clock struct {
 	Presence *Presence
 
@@ -117,10 +117,11 @@ func (c *Clock) at(passed time.Duration) int64 {
 	return c.zero.Load() + int64(passed) - c.slewed.Load()
 }
 
-// Certain returns the cluster's time in Unix seconds, if it may decide what cannot be undone.
+// Certain returns the cluster's time in Unix seconds, and whether that time is certain enough to decide what cannot be
+// undone.
 func (c *Clock) Certain() (now int64, ok bool) { return c.Now(), c.IsCertain() }
 
-// IsKnown reports whether the time is more than this machine's clock.
+// IsKnown reports whether the node has learned the cluster's time, and no longer goes by this machine's clock alone.
 func (c *Clock) IsKnown() bool { return timeState(c.state.Load()) != timeUnknown }
 
 // IsCertain reports whether the time may decide what cannot be undone.

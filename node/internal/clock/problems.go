@@ -14,12 +14,12 @@ const NoTime = "has not learned the cluster's time yet"
 var inDoubt = fmt.Sprintf("all nodes were down, and their clocks are far from the end of the log. Nothing expires for good "+
 	"until all clocks have agreed for %v, or a majority's for %v", allAgreeFor, mostAgreeFor)
 
-// Problems are what people should know of the clocks.
+// Problems are the problems with the nodes' clocks that operators should know of.
 type Problems struct {
 	Unready  string // why this node is not ready, "" if it is
 	Warnings []string
-	Findings []finding.Finding        // both
-	Ahead    map[string]time.Duration // of the cluster's time, by node; without those not heard lately
+	Findings []finding.Finding        // Unready and Warnings as findings
+	Ahead    map[string]time.Duration // how far each clock is ahead of the cluster's time; only nodes heard lately
 }
 
 // All lists the warnings, and why this node is not ready.
@@ -30,7 +30,7 @@ func (p Problems) All() []string {
 	return append([]string{p.Unready}, p.Warnings...)
 }
 
-// Problems looks at the clocks of the nodes in a document.
+// Problems returns the problems with the clocks of the nodes in a document.
 func (c *Clock) Problems(s *cluster.State) Problems {
 	now := c.Read()
 	c.mu.Lock()

@@ -51,8 +51,8 @@ func (c *Clock) Report() Report {
 	return r
 }
 
-// otherClock is what another node told, against our monotonic clock: what its clocks showed when that
-// was 0. So it stays comparable when an operator sets this node's clock.
+// otherClock is what another node told, against our monotonic clock: what its clocks showed when ours was 0. So it stays
+// comparable when an operator sets this node's clock.
 type otherClock struct {
 	wall   time.Duration
 	time   time.Duration // 0: it was not certain

@@ -18,7 +18,7 @@ type Bar struct {
 	LostAt int64 `json:"lostAt,omitempty"`
 }
 
-// bar leaves data that must be kept as it is.
+// bar sets a group's bar, unless the group is barred already for data that must be kept.
 func (w *Identity) bar(group string, b Bar) {
 	if w.Bars[group].LostAt == 0 {
 		w.Bars = cloned(w.Bars)
@@ -36,7 +36,7 @@ func (d *Dir) Bar(b Bar, groups ...string) error {
 	})
 }
 
-// Bars returns them by group. The caller must not change the map.
+// Bars returns the bars by group. The caller must not change the map.
 func (d *Dir) Bars() map[string]Bar { return d.identity.Load().Bars }
 
 // Witness returns the file that has a copy of what a group has confirmed: see package raftgroup.

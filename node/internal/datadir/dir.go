@@ -81,8 +81,8 @@ func Open(path, id, cluster string) (_ *Dir, err error) {
 	return newDir(path, lock, who), nil
 }
 
-// keepWitnesses makes their directory, and empties it unless they were kept up since the last start. They were not after a
-// rebuild, or by a version that knows none: the identity has no starts then.
+// keepWitnesses makes the directory of the witnesses, and empties it unless they were kept up since the last start. They
+// were not after a rebuild, or by a version that knows none: the identity has no starts then.
 func keepWitnesses(path string, current bool) (err error) {
 	dir := filepath.Join(path, witnessesDir)
 	if !current {
@@ -127,7 +127,7 @@ func (d *Dir) Groups() string { return filepath.Join(d.Path, groupsDir) }
 // Spool returns the directory for outboxes that memory has no room for.
 func (d *Dir) Spool() string { return filepath.Join(d.Path, "spool") }
 
-// ClearSpool makes that directory, without what an earlier process may have left there.
+// ClearSpool makes the spool directory, without what an earlier process may have left there.
 func (d *Dir) ClearSpool() error {
 	if err := os.RemoveAll(d.Spool()); err != nil {
 		return err

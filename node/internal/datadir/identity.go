@@ -51,7 +51,7 @@ func NewInstance() string {
 	return hex.EncodeToString(instance[:])
 }
 
-// loadIdentity returns that of a directory, nil if the directory is new.
+// loadIdentity returns the identity of a directory, nil if the directory is new.
 func loadIdentity(dir string) (*Identity, error) {
 	old, err := readIdentity(filepath.Join(dir, identityFile))
 	spare, copyErr := readIdentity(filepath.Join(dir, copyFile))

@@ -10,7 +10,7 @@ type Share struct {
 	Document *cluster.State `json:"document,omitempty"`
 }
 
-// Share returns nil unless the directory has one. It has none once a cluster's document is stored.
+// Share returns the directory's share of a backup, or nil if it has none. It has none once a cluster's document is stored.
 func (d *Dir) Share() *Share { return d.identity.Load().Share }
 
 // BeginShare marks the directory until [Dir.Rebuild] has succeeded, so that nodes whose restores were all interrupted

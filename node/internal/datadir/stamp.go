@@ -29,7 +29,7 @@ func (w *Identity) start() {
 	w.Starts = slices.Concat(w.Starts[max(len(w.Starts)-startsMax+1, 0):], []Stamp{{Instance: w.Instance, Epoch: w.Epoch}})
 }
 
-// Stamp returns the latest that is on disk.
+// Stamp returns the latest stamp that is on disk.
 func (d *Dir) Stamp() Stamp {
 	starts := d.identity.Load().Starts
 	return starts[len(starts)-1]

@@ -46,7 +46,8 @@ type Env struct {
 	Shards *shards.Set
 }
 
-// Guard is what one node knows of the disks of all. Its methods may be called from any goroutine.
+// Guard tracks the disks of all nodes, and refuses the writes that would not fit. Its methods may be called from any
+// goroutine.
 type Guard struct {
 	Env
 	own     atomic.Pointer[peers.DiskRoom]
@@ -56,7 +57,7 @@ type Guard struct {
 // verdict is the result of one check.
 type verdict struct {
 	shards  []shardVerdict
-	refuses bool // anything
+	refuses bool // some shard refuses some kind of write
 }
 
 type shardVerdict struct {
@@ -89,8 +90,8 @@ func (gd *Guard) AdmitTo(shard uint32, op fsm.Op) error {
 	return nil
 }
 
-// OutboxRoom returns by how many bytes a shard's outbox can grow before additions are refused. While they are, it is
-// not positive: the outbox would have to shrink by so much.
+// OutboxRoom returns by how many bytes a shard's outbox can grow before additions are refused. While they are refused, the
+// result is not positive: the outbox would have to shrink by so much.
 func (gd *Guard) OutboxRoom(shard uint32) int64 {
 	switch s, checked := gd.verdict.Load().shard(int(shard)); {
 	case !checked:
@@ -135,7 +136,7 @@ func (gd *Guard) Watch(ctx context.Context) {
 	}
 }
 
-// disksOf measures this node's disk, and estimates those of the others.
+// disksOf measures this node's disk, and estimates the disks of the other nodes.
 func (gd *Guard) disksOf(c *shards.Core, estimate *estimator) disks {
 	own := measure(gd.Dir, c)
 	gd.own.Store(own)

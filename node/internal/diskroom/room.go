@@ -17,7 +17,7 @@ const (
 	// growthFactor bounds what a byte of the log takes of a disk's room. It may also be in the spooled outbox, in a
 	// snapshot, and in the room for the next snapshot.
 	growthFactor = 4
-	// unknownRoom is that of a node which runs an older release, or whose file system does not tell its size.
+	// unknownRoom is the room assumed for a node which runs an older release, or whose file system does not tell its size.
 	unknownRoom = math.MaxInt64
 )
 
@@ -59,7 +59,7 @@ func keptFrom(k kind, d peers.DiskRoom) int64 {
 	}
 }
 
-// disks are those of the nodes that answer, by node. The value is nil if a node does not tell.
+// disks has the disk room of the nodes that answer, by node. The value is nil if a node does not tell.
 type disks map[string]*peers.DiskRoom
 
 // voterRoom is the room that one voter has for a kind of write.

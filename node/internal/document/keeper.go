@@ -32,7 +32,7 @@ import (
 type Keeper struct {
 	machine *cluster.Machine
 	dir     *datadir.Dir
-	changed wait.Signal // any of the three
+	changed wait.Signal // the applied, the stored or the newest document
 	catalog catalog
 
 	mu           sync.Mutex // held while the machine changes
@@ -48,7 +48,7 @@ func (k *Keeper) Applied() *cluster.State { return k.machine.State() }
 // Stored returns the document that is on this node's disk; nil until the node is in a cluster.
 func (k *Keeper) Stored() *cluster.State { return k.dir.Document() }
 
-// Newest returns the later of the two. It is never nil.
+// Newest returns the later of the applied and the stored document. It is never nil.
 func (k *Keeper) Newest() *cluster.State {
 	applied := k.Applied()
 	if stored := k.Stored(); stored != nil && stored.Revision > applied.Revision {
@@ -57,7 +57,8 @@ func (k *Keeper) Newest() *cluster.State {
 	return applied
 }
 
-// Changed returns a channel that is closed when any of the three next changes. Take it before reading them.
+// Changed returns a channel that is closed when the applied, the stored or the newest document next changes. Take it before
+// reading them.
 func (k *Keeper) Changed() <-chan struct{} { return k.changed.Next() }
 
 // Until waits until something holds of the document. It returns false if ctx ends before.
@@ -65,8 +66,8 @@ func (k *Keeper) Until(ctx context.Context, holds func() bool) bool {
 	return k.changed.Until(ctx, holds)
 }
 
-// Follow stores each new document and then calls use with it, until ctx ends or the disk fails. It skips those that
-// are outdated by then.
+// Follow stores each new document and then calls use with it, until ctx ends or the disk fails. It skips documents that are
+// outdated by then.
 func (k *Keeper) Follow(ctx context.Context, use func(*cluster.State)) (err error) {
 	var seen, used *cluster.State
 	k.Until(ctx, func() bool {

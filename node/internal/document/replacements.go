@@ -6,7 +6,7 @@ import (
 	"headcount/cluster"
 )
 
-// replacementsMax bounds those that are remembered. Shards that answer differ by one or two.
+// replacementsMax bounds the replacements that are remembered. Shards that answer differ by one or two.
 const replacementsMax = 256
 
 // replacements remembers which segments the last replacements were about. Shards that differ in which of them

@@ -43,7 +43,7 @@ type Invalid struct{ Reason string }
 
 func (e *Invalid) Error() string { return e.Reason }
 
-// Refused is the failure of a join or leave that would be wrong. Nothing changed.
+// Refused is the failure of a request that the cluster's present state does not allow. Nothing changed.
 type Refused struct{ Reason string }
 
 func (e *Refused) Error() string { return e.Reason }
@@ -51,7 +51,7 @@ func (e *Refused) Error() string { return e.Reason }
 // Refusedf returns a *Refused with a formatted reason.
 func Refusedf(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
 
-// NotFound is the failure of a request about something that there is not.
+// NotFound is the failure of a request about something that does not exist.
 type NotFound struct {
 	Reason string
 	Code   errcode.Code // see [NotApplied]

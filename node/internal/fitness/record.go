@@ -45,7 +45,7 @@ const (
 // Record is the verdict on a node, with as much of its past as the next one needs. The zero value is that of a fit node.
 type Record struct {
 	Grade     Grade         // never Drained or Unable, which are not measured
-	Why       string        // it is or was last unfit
+	Why       string        // why the node is unfit, or was last unfit
 	Probation time.Duration // for how long it must be well
 
 	cause      cause

@@ -17,13 +17,13 @@ import (
 
 // Signs are what a node has measured of itself within the last [Interval].
 type Signs struct {
-	Sync       time.Duration `json:"sync,omitempty"`       // of its disk, finished or not
+	Sync       time.Duration `json:"sync,omitempty"`       // how long a sync of its disk takes, finished or not
 	Delay      time.Duration `json:"delay,omitempty"`      // the longest by which it was scheduled late
 	RoundTrip  time.Duration `json:"roundTrip,omitempty"`  // to the nearer half of its fellow voters
 	NoPostgres bool          `json:"noPostgres,omitempty"` // the cluster has a copy, which this node cannot reach
 
-	Processors int     `json:"processors,omitempty"` // that it may use
-	Used       float64 `json:"-"`                    // of those
+	Processors int     `json:"processors,omitempty"` // the number of processors that it may use
+	Used       float64 `json:"-"`                    // the number of processors that it has used
 	Saving     bool    `json:"-"`                    // it is writing a snapshot or a backup
 
 	assumed bool
@@ -93,7 +93,7 @@ type symptom struct {
 	text   string
 }
 
-// worstSymptom returns the zero value if there is none.
+// worstSymptom returns the node's worst symptom, or the zero value if there is none.
 func worstSymptom(own Signs, others []Signs) (worst symptom) {
 	if len(others) == 0 {
 		return worst

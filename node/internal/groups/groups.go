@@ -25,7 +25,7 @@ import (
 // ClusterName is the name of the cluster group: on disk, in reports and in logs.
 const ClusterName = peers.ClusterGroup
 
-// ShardName returns that of a shard's group.
+// ShardName returns the name of a shard's group.
 func ShardName(shard uint32) string { return fmt.Sprint(shardPrefix, shard) }
 
 const shardPrefix = "shard-"
@@ -34,7 +34,7 @@ const shardPrefix = "shard-"
 type Options struct {
 	Raft     raftgroup.Config
 	MoveRate int64                     // bytes per second of the snapshots that this node sends; 0: any
-	Shards   func() []*raftgroup.Group // those that are open and whole
+	Shards   func() []*raftgroup.Group // the shards' groups that are open and whole
 	Dir      *datadir.Dir
 	Document *document.Keeper
 	Peers    *peers.Peers
@@ -52,7 +52,7 @@ type Groups struct {
 	clusterLostAt atomic.Int64 // when the cluster group's loss was first seen, in Unix seconds
 }
 
-// Open opens what all groups share, and none of them.
+// Open opens what all groups share, but no group.
 func Open(o Options) (*Groups, error) {
 	host, err := raftgroup.OpenHost(raftgroup.HostOptions{
 		Dir: o.Dir.Groups(), Transport: o.Peers.Transport, Address: o.Peers.Address, SnapshotRate: o.MoveRate,
@@ -66,7 +66,7 @@ func Open(o Options) (*Groups, error) {
 	return g, nil
 }
 
-// Close closes the cluster group and what all share. The shards' groups must be closed.
+// Close closes the cluster group and what all groups share. The shards' groups must be closed.
 func (g *Groups) Close() (err error) {
 	if cluster := g.Cluster(); cluster != nil {
 		err = cluster.Close()
@@ -101,7 +101,7 @@ func (g *Groups) open(o raftgroup.Options) (*raftgroup.Group, error) {
 	return raftgroup.Open(o)
 }
 
-// options are those of a group with a number on the peer port. It must have its data if it was open before, unless
+// options returns the options of a group with a number on the peer port. It must have its data if it was open before, unless
 // [Groups.Heal] has set that aside.
 func (g *Groups) options(number uint32, name string, machine raft.FSM, healed bool) raftgroup.Options {
 	return raftgroup.Options{
@@ -121,8 +121,8 @@ const LogFileBytes = 16 << 20
 // keptFree has a snapshot stop one file short of the room that the logs need, below which erasures are refused.
 func (g *Groups) keptFree() int64 { return int64(len(g.All())+1) * LogFileBytes }
 
-// Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which
-// keeps those from starting.
+// Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which keeps
+// older programs from starting.
 func (g *Groups) Upgraded() bool {
 	stored := g.Document.Stored() // a node that joins has none yet
 	return stored != nil && stored.StoresLeaves
@@ -164,7 +164,7 @@ func (g *Groups) HasData() bool {
 	return g.Document.Newest().Birth != nil || cluster != nil && (!cluster.WasEmpty() || cluster.LastIndex() > 0)
 }
 
-// Remember notes a group in the data directory once it has data: from then on an empty one means that data was lost.
+// Remember notes a group in the data directory once it has data: from then on an empty group means that data was lost.
 func (g *Groups) Remember(ctx context.Context, group *raftgroup.Group) {
 	for group.LastIndex() == 0 {
 		if wait.Pause(ctx, 100*time.Millisecond); ctx.Err() != nil {

@@ -17,7 +17,7 @@ import (
 // handOverTimeout bounds how long a node waits for another to take a leadership.
 const handOverTimeout = time.Second
 
-// AnyVoter lets [Groups.HandOver] choose among all.
+// AnyVoter lets [Groups.HandOver] choose among all voters.
 func AnyVoter(string) bool { return true }
 
 // HandOver gives a group's leadership to one of the voters that may have it, if this node leads and
@@ -59,7 +59,8 @@ func (g *Groups) mayResign(grade fitness.Grade, others []fitness.Voter) bool {
 	return may
 }
 
-// HandOverAll is called before the node stops, so that this costs no election timeout.
+// HandOverAll hands over all of this node's leaderships. Call it before the node stops, so that stopping costs no election
+// timeout.
 func (g *Groups) HandOverAll(ctx context.Context) {
 	var moving sync.WaitGroup
 	defer wait.For(&moving)

@@ -36,9 +36,9 @@ const (
 //	damaged ── Groups.demote ──> demoted
 //	demoted ── its data is set aside, and it opens with nothing ──> whole
 //
-// Then it is like that of a node that joins: it gets a snapshot and the log, and votes again once it has
-// caught up (package reconcile). Wherever the process ends on the way, the next one finds the data damaged or
-// gone, and takes all steps again. A replica that has writes which its leader has lost stays closed: see [Groups.Keep].
+// The replica is then like the replica of a node that joins: it gets a snapshot and the log, and votes again once it has
+// caught up (package reconcile). Wherever the process ends on the way, the next one finds the data damaged or gone, and
+// takes all steps again. A replica that has writes which its leader has lost stays closed: see [Groups.Keep].
 //
 // # Why no acknowledged write is lost
 //
@@ -124,7 +124,8 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 }
 
 // barShardsWith passes the bar of an outdated cluster group on to the shards that this node votes in. The demotion has
-// brought the latest document, which also has those that came after the copy was made: an empty replica must not vote either.
+// brought the latest document, which also has the shards that came after the copy was made: an empty replica must not vote
+// either.
 func (g *Groups) barShardsWith(group string) error {
 	bar, barred := g.Dir.Bars()[group]
 	if !barred || group != ClusterName {

@@ -26,7 +26,8 @@ type retry struct {
 	at    time.Time
 }
 
-// Act follows each verdict until ctx ends. It is no duty of a leader, because those begin with a write.
+// Act paces elections after each verdict, and hands over leaderships while this node is unfit, until ctx ends. It is not a
+// leader's duty, because duties begin only after a write.
 func (k *Keeper) Act(ctx context.Context) {
 	var lastGrade fitness.Grade
 	retries := make(map[string]*retry) // by group

@@ -101,8 +101,8 @@ func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) 
 	return signs, fitness.RoundTrip(trips, signs)
 }
 
-// fellows returns the other nodes that vote in a node's shards, and so have much the same work. If it has no shard,
-// it returns those of the cluster group.
+// fellows returns the other nodes that vote in a node's shards, and so have much the same work. If it has no shard, it
+// returns the other nodes of the cluster group.
 func fellows(s *cluster.State, self string) (ids []string) {
 	for _, shard := range s.Shards {
 		if shard.IsOn(self) {

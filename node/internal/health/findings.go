@@ -86,7 +86,8 @@ func (mn *Monitor) Findings(state *cluster.State) []finding.Finding {
 	return finding.Merge(list, []finding.Finding{starting})
 }
 
-// RecordFindings is a duty of the cluster group's leader: see [finding.Records].
+// RecordFindings keeps the lasting findings in the document, until ctx ends. It is a duty of the cluster group's leader: see
+// [finding.Records].
 func (mn *Monitor) RecordFindings(ctx context.Context) {
 	var recorder finding.Recorder
 	wait.Every(ctx, findingsEvery, func() {
@@ -120,7 +121,7 @@ func (mn *Monitor) storable(f finding.Finding) finding.Finding {
 	return f
 }
 
-// Dismiss hides the lasting findings of a code: those that concern one node, or all if node is "".
+// Dismiss hides the lasting findings with a code, about one node, or about all nodes if node is "".
 func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 	if err := checkDismissible(finding.Code(code)); err != nil {
 		return err
@@ -197,7 +198,7 @@ func (mn *Monitor) WriteMetrics(w io.Writer) {
 	}
 }
 
-// Reports returns those of the nodes that answer, this one included.
+// Reports returns the reports of the nodes that answer, this one included.
 func (mn *Monitor) Reports(state *cluster.State) map[string]peers.Report {
 	reports := make(map[string]peers.Report)
 	for id := range state.Nodes {

@@ -33,7 +33,7 @@ import (
 // Env is what a [Monitor] is given.
 type Env struct {
 	Self    string    // the node's ID
-	Started time.Time // the node
+	Started time.Time // when the node started
 
 	Life     *life.Cycle
 	Clock    *clock.Clock
@@ -53,7 +53,8 @@ type Env struct {
 	Logger   *slog.Logger
 }
 
-// Monitor is what one node has last found. Its methods may be called from any goroutine.
+// Monitor judges the health of one node and its cluster, and keeps the latest results. Its methods may be called from any
+// goroutine.
 type Monitor struct {
 	Env
 

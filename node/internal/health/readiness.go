@@ -74,7 +74,7 @@ func (mn *Monitor) AssessService() (reasons, warnings []string) {
 	return reasons, warnings
 }
 
-// ownReasons are those that concern no shard.
+// ownReasons returns the reasons against readiness that concern no shard.
 func (mn *Monitor) ownReasons() (reasons []string) {
 	document := mn.Document.Newest()
 	if _, known := document.Nodes[mn.Self]; !known || mn.Life.State().Phase == life.Removed {
@@ -94,7 +94,7 @@ type readinessView struct {
 	shards     []shardView
 }
 
-// shardView is that of one shard. Its texts complete "shard 0 …", and are empty if all is well.
+// shardView is what a node knows of one shard. Its texts complete "shard 0 …", and are empty if all is well.
 type shardView struct {
 	wrong      string // why this node's counts may be wrong
 	unfit      string // why the group cannot count on this node's replica
@@ -157,7 +157,7 @@ func (v readinessView) judge() (reasons, warnings []string) {
 	return reasons, warnings
 }
 
-// Ready reports whether [Monitor.Assess] finds no reason against it.
+// Ready reports whether [Monitor.Assess] finds no reason against this node's readiness, and returns the reasons otherwise.
 func (mn *Monitor) Ready() (ready bool, reasons []string) {
 	reasons, _ = mn.Assess()
 	return len(reasons) == 0, reasons

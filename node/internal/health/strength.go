@@ -46,7 +46,7 @@ func groupWeaknesses(name, leader string, reports map[string]peers.Report) (foun
 	return found
 }
 
-// weaknesses are those of the nodes and the shards. The replicas of one node, if it is not "", may lag.
+// weaknesses returns the weaknesses of the nodes and the shards. The replicas of one node, if it is not "", may lag.
 func weaknesses(document *cluster.State, reports map[string]peers.Report, mayLag string) (found []string) {
 	for _, id := range document.NodeIDs() {
 		if r, heard := reports[id]; !heard {

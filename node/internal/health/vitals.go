@@ -26,7 +26,7 @@ type reading struct {
 	at       time.Time
 }
 
-// Vitals returns nil if there is no fresh reading.
+// Vitals returns this node's latest vitals, or nil if there is no fresh reading.
 func (mn *Monitor) Vitals() *peers.Vitals {
 	if r := mn.latest.Load(); r != nil && time.Since(r.at) < vitalsFreshFor {
 		return &r.Vitals
@@ -42,7 +42,7 @@ func (mn *Monitor) vitalsFindings() []finding.Finding {
 	return nil
 }
 
-// WatchVitals reads counters that are kept anyway, until ctx ends.
+// WatchVitals renews the vitals and their findings from counters that are kept anyway, until ctx ends.
 func (mn *Monitor) WatchVitals(ctx context.Context) {
 	var recent writeWindow
 	var raised alarms
@@ -87,7 +87,8 @@ func (mn *Monitor) measureMemory(c *shards.Core) peers.MemoryUse {
 	return m
 }
 
-// MeasureDisk returns nil if the file system does not tell its size.
+// MeasureDisk returns the size and the free space of a directory's file system, or nil if the file system does not tell its
+// size.
 func MeasureDisk(dir string) *peers.DiskUse {
 	space, known := resource.Disk(dir)
 	if !known {
@@ -96,7 +97,8 @@ func MeasureDisk(dir string) *peers.DiskUse {
 	return &peers.DiskUse{FreeBytes: space.Free, SizeBytes: space.Size}
 }
 
-// postgresLag returns nil unless this node leads a shard that is copied.
+// postgresLag returns how far PostgreSQL is behind the shards that this node leads. It is nil unless this node leads a shard
+// that is copied.
 func postgresLag(c *shards.Core) (lag *peers.PostgresLag) {
 	if c.Document.Settings.OutboxBytesMax == 0 {
 		return nil

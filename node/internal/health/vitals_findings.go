@@ -53,7 +53,7 @@ type condition struct {
 	shards     []shardWrites
 }
 
-// alarms are those that the last condition has left raised.
+// alarms are the alarms that the last condition has left raised.
 type alarms struct {
 	disk, memory    alarm
 	commits, queues [cluster.ShardsMax]alarm

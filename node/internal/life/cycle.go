@@ -17,7 +17,7 @@ const (
 	Opening                  // it opens the cluster group
 	Healing                  // that group's data is damaged: the node takes part in nothing until it may begin anew
 	Seeking                  // the group is open, and the node does not find itself in its log yet
-	Member                   // it does
+	Member                   // the node finds itself in the log
 	Removed                  // the others say that it is not in the cluster; its own log may never tell
 )
 
@@ -68,7 +68,7 @@ type Cycle struct {
 	state atomic.Pointer[State]
 }
 
-// State costs one atomic load.
+// State returns the present state, at the cost of one atomic load.
 func (c *Cycle) State() State {
 	if s := c.state.Load(); s != nil {
 		return *s

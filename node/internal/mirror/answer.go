@@ -14,10 +14,10 @@ import (
 const (
 	// Every is how often a replica tells mirrors of changes. Readers who need more do not wait for it.
 	Every = 100 * time.Millisecond
-	// Soon takes its place while writes wait for a leader.
+	// Soon takes the place of Every while writes wait for a leader.
 	Soon = Every / 10
-	// quietMax is after how long it tells them that there are none, at the next multiple of Every. With the age
-	// of an idle replica, up to half a second, that keeps a mirror below the second from which clients are told.
+	// quietMax is after how long a replica tells mirrors that there are no changes, at the next multiple of Every. With the
+	// age of an idle replica, up to half a second, that keeps a mirror below the second from which clients are told.
 	quietMax = 350 * time.Millisecond
 )
 
@@ -25,7 +25,7 @@ type request struct {
 	shard  uint32
 	index  uint64
 	bucket int64
-	titles uint64 // their name
+	titles uint64 // the name of the mirror's [titles]
 	atOnce bool
 	leader string
 	used   int64 // which a sweep changes without an entry; -1: the mirror runs an older program, and does not say
@@ -56,7 +56,7 @@ type Source interface {
 	Tally(reuseFor time.Duration) *Tally
 }
 
-// Answer answers a mirror once there is news, or at once if it says so.
+// Answer answers a mirror once there is news, or at once if the request says so.
 func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
 	f := wire.Reader{Rest: payload}
 	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text(), -1}
@@ -74,7 +74,7 @@ func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32)
 		reuseFor := time.Duration(0)
 		if !theirs.atOnce {
 			wait.Pause(ctx, wait.UntilNext(theirs.every()))
-			reuseFor = Every / 10 // the mirrors that wake together share one
+			reuseFor = Every / 10 // the mirrors that wake together share one tally
 		}
 		age, t := source.Age(), source.Tally(reuseFor)
 		if t.index < theirs.index {

@@ -30,7 +30,7 @@ type Mirror struct {
 
 type toldLeader struct {
 	id    string
-	until context.Context // another is told
+	until context.Context // ends when another leader is told
 	end   context.CancelFunc
 }
 
@@ -47,8 +47,8 @@ func (m *Mirror) Tally() *Tally { return m.tally.Load() }
 // Changes returns a number that grows whenever the tally changes, or the mirror takes over.
 func (m *Mirror) Changes() uint64 { return m.changes.Load() }
 
-// Age returns how long ago the tally last had all that was committed, at most. Without one, it returns for how long
-// the node has been without counts.
+// Age returns how long ago the tally last had all that was committed, at most. Without a tally, it returns for how long the
+// node has been without counts.
 func (m *Mirror) Age() time.Duration { return time.Since(m.began) - time.Duration(m.asOf.Load()) }
 
 // Leader returns the node that was last said to lead, or "", and a context that ends when that changes.
@@ -123,7 +123,8 @@ func (m *Mirror) ask(call Call, atOnce bool) (have *Tally, r reply, ok bool) {
 	return have, r, err == nil && !f.Damaged
 }
 
-// advance takes the tally that came for another, unless the mirror has got a later one meanwhile, or is empty and not to begin.
+// advance replaces the tally from with t. It does nothing if the mirror has got a later tally meanwhile, or if the mirror is
+// empty and begin is false.
 func (m *Mirror) advance(from, t *Tally, begin bool) {
 	for t != from {
 		old := m.Tally()

@@ -64,7 +64,7 @@ func takeTally(m *fsm.Machine, now, bucket int64, known *titles) *Tally {
 	return t
 }
 
-// Index returns that of the last entry which the counts include.
+// Index returns the index of the last entry which the counts include.
 func (t *Tally) Index() uint64 { return t.index }
 
 // Shape is [fsm.Machine.Shape].
@@ -81,7 +81,7 @@ func (t *Tally) Count(_ int64, title []byte) (count int64, index uint64) {
 	return count, t.index
 }
 
-// Counts is [fsm.Machine.Counts], likewise.
+// Counts is [fsm.Machine.Counts], at the instant of the tally.
 func (t *Tally) Counts(_ int64, visit func(title string, count int64)) (index uint64) {
 	for i, title := range t.titles.list {
 		visit(title, t.counts[i])
@@ -89,7 +89,7 @@ func (t *Tally) Counts(_ int64, visit func(title string, count int64)) (index ui
 	return t.index
 }
 
-// append encodes the tally for who has the titles of this name.
+// append encodes the tally for a mirror that has the titles of this name.
 func (t *Tally) append(b []byte, titlesName uint64) []byte {
 	b = wire.Append(b, t.index, uint64(t.bucket), t.shape.Replaced, t.shape.Children, uint64(t.used), t.titles.name, uint64(len(t.counts)))
 	for i, count := range t.counts {

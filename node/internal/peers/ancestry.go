@@ -8,10 +8,10 @@ import (
 // Ancestry is the incarnations that a node's cluster was restored or recovered from.
 type Ancestry struct {
 	Ancestors []string `json:"ancestors,omitempty"`
-	Heir      string   `json:"heir,omitempty"` // its own, if there are any
+	Heir      string   `json:"heir,omitempty"` // the cluster's own incarnation, if it has ancestors
 }
 
-// Ancestry returns that of this node.
+// Ancestry returns the ancestry of this node's cluster.
 func (p *Peers) Ancestry() (a Ancestry) {
 	if birth := p.Document.Newest().Birth; birth != nil {
 		for _, ancestor := range birth.Ancestors {

@@ -19,7 +19,7 @@ const (
 	ReportEvery = 500 * time.Millisecond
 	// ReportFreshFor is how old a node's last report may be before the node counts as dead.
 	ReportFreshFor = 3 * time.Second
-	// followsFor is how old it may be for the node to get a vote or a leadership.
+	// followsFor is how old a node's last report may be for the node to get a vote or a leadership.
 	followsFor    = 2 * ReportEvery
 	reportTimeout = time.Second
 )
@@ -33,7 +33,7 @@ type heardReport struct {
 	commits map[string]uint64      // by group: this node's commit index when the report came
 }
 
-// askedGroups are those of the last report that this node has asked for. Of any other it cannot tell the age.
+// askedGroups are the groups in the last report that this node has asked for. Of any other report it cannot tell the age.
 type askedGroups struct {
 	asked  time.Time
 	took   time.Duration

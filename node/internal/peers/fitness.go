@@ -29,7 +29,7 @@ func (r Report) Signs() fitness.Signs {
 // SetGrade notes the grade that this node has measured.
 func (p *Peers) SetGrade(g fitness.Grade) { p.grade.Store(int64(g)) }
 
-// Grade returns that of any node, this one included.
+// Grade returns the grade of any node, this one included.
 func (p *Peers) Grade(id string) fitness.Grade {
 	grade := fitness.Unable
 	if id == p.Self.ID {

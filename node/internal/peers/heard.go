@@ -63,10 +63,10 @@ func (p *Peers) Alive(id string) bool {
 	return ok || id == p.Self.ID
 }
 
-// Missing returns those of some nodes that were not heard lately.
+// Missing returns the nodes among ids that were not heard lately.
 func (p *Peers) Missing(ids []string) []string { return slices.DeleteFunc(slices.Clone(ids), p.Alive) }
 
-// Leader returns what the one of some other nodes that leads a group has reported lately, and when it was asked.
+// Leader returns the recent report of a group's leader, if that is one of the nodes in among, and when the leader was asked.
 func (p *Peers) Leader(group string, among []string) (leader GroupReport, asked time.Time, ok bool) {
 	for _, id := range among {
 		if g, at, heard := p.Group(id, group); heard && g.Role == raftgroup.Leader && g.Term >= leader.Term {

@@ -14,7 +14,7 @@ import (
 	"headcount/transport"
 )
 
-// HelloTimeout bounds the question who a node is.
+// HelloTimeout bounds a request that asks a node who it is.
 const HelloTimeout = 2 * time.Second
 
 // Hello is what a node answers to whoever asks who it is.
@@ -33,11 +33,11 @@ type Hello struct {
 	Version int    `json:"version,omitempty"` // 0: before 3
 	Zone    string `json:"zone,omitempty"`
 	Running bool   `json:"running,omitempty"`
-	Other   string `json:"other,omitempty"` // where another process runs with the data of the one to be registered
+	Other   string `json:"other,omitempty"` // where another process runs with the data of the process to be registered
 
 	Seen datadir.Stamp `json:"seen,omitzero"` // of the one to be registered
 
-	Outbox cluster.Settings `json:"outbox,omitzero"` // those of the copy, if it has a PostgreSQL URL
+	Outbox cluster.Settings `json:"outbox,omitzero"` // the settings of the copy, if it has a PostgreSQL URL
 
 	// Share is the digest of its [datadir.Share], while it is in no cluster. Incarnation is [NotLoaded] then, so that no
 	// cluster admits it, and no older program takes it for empty.

@@ -22,12 +22,12 @@ const (
 	KindTerm      transport.Kind = 8  // a shard's latest term that you know of
 	KindDemote    transport.Kind = 9  // my replica of a group is damaged: take its vote away
 	KindReplace   transport.Kind = 10 // begin a replacement; to the cluster group's leader
-	KindSet       transport.Kind = 11 // a setting; to the same
-	KindCommand   transport.Kind = 12 // any command, or none to learn the revision; to the same
+	KindSet       transport.Kind = 11 // a setting; to the cluster group's leader
+	KindCommand   transport.Kind = 12 // any command, or none to learn the revision; to the cluster group's leader
 	KindMirror    transport.Kind = 13 // a shard's counts, once they change
 	KindFrozen    transport.Kind = 14 // about a shard that KindFreeze has frozen
 
-	// Each of these is a query of package node.
+	// Each of these is a query of package read.
 	KindUser     transport.Kind = 15
 	KindCountsAt transport.Kind = 16
 	KindForecast transport.Kind = 17
@@ -50,14 +50,14 @@ const (
 	KindCensus      transport.Kind = 30 // a query: the counts that such a snapshot should have
 	KindTimed       transport.Kind = 31 // a request of another kind, with a deadline: see timed.go
 
-	// Those from 32 to 127 belong to package raftgroup.
+	// The kinds from 32 to 127 belong to package raftgroup.
 
 	KindHoldings transport.Kind = 128 // a query: which segments of a list these users are in
 	KindPending  transport.Kind = 129 // a query: how many writes to those segments a snapshot of PostgreSQL lacks
 	KindUpload   transport.Kind = 130 // a query: what the shard knows of an upload
 )
 
-// Handle registers what is answered once the cluster group is open.
+// Handle registers the handler for a kind of request. Requests are refused until the cluster group is open.
 func (p *Peers) Handle(kind transport.Kind, h transport.Handler) {
 	if isTimed(kind) {
 		p.timed.Store(kind, h)

@@ -2,7 +2,7 @@ package peers
 
 // OutboxRoom is how close the outboxes are to their limits.
 type OutboxRoom struct {
-	Used        float64 // the share of its limit that the fullest has, from 0 to 1
+	Used        float64 // how full the fullest outbox is, from 0 to 1
 	FullSeconds int64   // until the first is full, at the present rates; 0: none grows
 }
 

@@ -47,7 +47,7 @@ type Local interface {
 	HasListOps() bool
 }
 
-// Options are what [Peers] is given. Those without a comment are the node's options of the same name.
+// Options are what [Peers] is given. Fields without a comment are the node's options of the same name.
 type Options struct {
 	Self                   Addresses
 	Cluster, Zone, Release string

@@ -23,7 +23,7 @@ import (
 // at that of the process that it has registered. If it finds one, one of the two ends, be it the copy or
 // the original: see [process.yieldsTo].
 //
-// Two that a partition keeps from being seen by the same node meet once it is over, by their reports.
+// Two processes that a partition keeps from being seen by the same node meet once it is over, by their reports.
 //
 // Only the reply of another living process counts. So a node may crash, move, and start again at once.
 
@@ -146,7 +146,7 @@ func (p *Peers) IntroduceToAll(ctx context.Context) error {
 	return nil
 }
 
-// introduceStream does the same before a Raft stream is opened. A second process ends.
+// introduceStream registers this process with a node before a Raft stream is opened. A second process ends.
 func (p *Peers) introduceStream(ctx context.Context, to string) error {
 	err := p.introduce(ctx, to)
 	if second := new(secondProcess); errors.As(err, &second) {

@@ -78,13 +78,13 @@ type GroupReport struct {
 	Passed    uint64         `json:"passed,omitempty"` // with Copied: the copy has the log up to here, but for large changes of segments
 	Kept      uint64         `json:"kept,omitempty"`   // the latest revision seen that places the replica there
 	LastTick  int64          `json:"lastTick,omitempty"`
-	Command   uint64         `json:"command,omitempty"`   // the last that is committed
+	Command   uint64         `json:"command,omitempty"`   // the index of the last committed command
 	Behind    bool           `json:"behind,omitempty"`    // the replica is not caught up
 	Prepared  int            `json:"prepared,omitempty"`  // the child that the replica can split off without delay
 	Undivided bool           `json:"undivided,omitempty"` // its latest snapshot is from before its last split
 	Claim     uint64         `json:"claim,omitempty"`     // see [raftgroup.Group.SnapshotClaim]
 
-	// FailingSegment is the one that [Copied.PostgresFailure] is about, if any.
+	// FailingSegment is the segment that [Copied.PostgresFailure] is about, if any.
 	FailingSegment string `json:"failingSegment,omitempty"`
 
 	// With Copied: the disks of the shard's majority will refuse additions before the outbox is full, or do so now.
@@ -95,21 +95,21 @@ type GroupReport struct {
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
 }
 
-// IsCurrent reports whether this is of a shard's leader that others may measure themselves against.
+// IsCurrent reports whether the report is from a shard's leader that others may measure themselves against.
 func (g GroupReport) IsCurrent() bool {
 	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
 }
 
-// IsCurrentVoter reports whether this is of a replica that votes and has caught up.
+// IsCurrentVoter reports whether the report is from a replica that votes and has caught up.
 func (g GroupReport) IsCurrentVoter() bool {
 	return (g.Role == raftgroup.Leader || g.Role == raftgroup.Follower) && !g.Behind
 }
 
 // Notices are what operators should know of a node's process.
 type Notices struct {
-	CertificateExpires int64       `json:"certificateExpires,omitempty"` // Unix seconds: the first that it uses does
+	CertificateExpires int64       `json:"certificateExpires,omitempty"` // Unix seconds: when the first of its certificates expires
 	PeerTLS            string      `json:"peerTLS,omitempty"`            // security.peer_tls, as it is in force
-	Backup             backup.File `json:"backup,omitzero"`              // the last that it has written by the schedule
+	Backup             backup.File `json:"backup,omitzero"`              // the last backup that it has written by the schedule
 	Warnings           []string    `json:"warnings,omitempty"`
 
 	Webhooks []webhook.Status `json:"webhooks,omitempty"` // that it sends
@@ -123,7 +123,7 @@ type Notices struct {
 	TokensDigest string `json:"-"`
 }
 
-// Copied is how far PostgreSQL has a shard, as its leader knows.
+// Copied describes how far a shard has been copied to PostgreSQL, as its leader knows.
 type Copied struct {
 	OutboxRows          int64  `json:"outboxRows"`
 	OutboxBytes         int64  `json:"outboxBytes"`
@@ -132,7 +132,7 @@ type Copied struct {
 	PostgresFailure     string `json:"postgresFailure,omitempty"` // why PostgreSQL takes nothing of it now
 	PostgresWait        string `json:"postgresWait,omitempty"`    // what holds the copy up although nothing has failed
 
-	// Rows lately, while PostgreSQL is some seconds behind.
+	// The recent rates in rows per second, while PostgreSQL is some seconds behind.
 	WrittenPerSecond int64 `json:"writtenPerSecond,omitempty"`
 	CopiedPerSecond  int64 `json:"copiedPerSecond,omitempty"`
 

@@ -86,7 +86,8 @@ func (p *Peers) SetBackFindings() []finding.Finding {
 	return nil
 }
 
-// keepStamps writes this node's stamp and those of the others until ctx ends. Another node's start is written at once.
+// keepStamps writes this node's stamp and the stamps of the other nodes until ctx ends. Another node's start is written at
+// once.
 func (p *Peers) keepStamps(ctx context.Context) {
 	var commits map[string]uint64
 	var written time.Time

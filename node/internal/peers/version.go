@@ -32,46 +32,46 @@ import (
 // refuses, and the asker turns to another or does without.
 const Version = Version070
 
-// VersionHealing is the first one whose leaders take the vote of a damaged replica.
+// VersionHealing is the first version whose leaders take the vote of a damaged replica.
 const VersionHealing = 2
 
-// VersionLists is the first one whose nodes empty and replace segments, and suppress users.
+// VersionLists is the first version whose nodes empty and replace segments, and suppress users.
 const VersionLists = 3
 
-// VersionPlacement is the first one whose nodes may hold only some shards.
+// VersionPlacement is the first version whose nodes may hold only some shards.
 const VersionPlacement = 4
 
-// VersionPreparedSplits is the first one whose nodes prepare a split while writes go on, and split only for a gain.
+// VersionPreparedSplits is the first version whose nodes prepare a split while writes go on, and split only for a gain.
 const VersionPreparedSplits = 5
 
-// VersionShares is the first one whose leaders take the share of a forwarded batch.
+// VersionShares is the first version whose leaders take the share of a forwarded batch.
 const VersionShares = 5
 
-// VersionPurges is the first one whose nodes purge erased users from their files, and can be made equal to PostgreSQL.
+// VersionPurges is the first version whose nodes purge erased users from their files, and can be made equal to PostgreSQL.
 const VersionPurges = 6
 
-// VersionFindings is the first one whose nodes report findings, and keep some in the document.
+// VersionFindings is the first version whose nodes report findings, and keep some in the document.
 const VersionFindings = 7
 
-// VersionRounding is the first one whose nodes apply rounded puts.
+// VersionRounding is the first version whose nodes apply rounded puts.
 const VersionRounding = 8
 
-// VersionLeaves is the first one whose nodes read snapshots of format 9, and free their state before they install one.
+// VersionLeaves is the first version whose nodes read snapshots of format 9, and free their state before they install one.
 const VersionLeaves = 9
 
-// VersionSaved is the first one whose nodes keep saved audiences, and memberships that do not expire.
+// VersionSaved is the first version whose nodes keep saved audiences, and memberships that do not expire.
 const VersionSaved = 10
 
-// VersionFeed is the first one whose nodes write the feed of changes.
+// VersionFeed is the first version whose nodes write the feed of changes.
 const VersionFeed = 11
 
-// VersionChecks is the first one whose nodes keep evidence about the copy in PostgreSQL, and check it.
+// VersionChecks is the first version whose nodes keep evidence about the copy in PostgreSQL, and check it.
 const VersionChecks = 12
 
-// VersionLargeLists is the first one whose nodes go on with a copy that has drafts, or changes that are set aside.
+// VersionLargeLists is the first version whose nodes go on with a copy that has drafts, or changes that are set aside.
 const VersionLargeLists = 13
 
-// VersionOrder is the first one whose nodes refuse a batch after its deadline, and apply ordered records.
+// VersionOrder is the first version whose nodes refuse a batch after its deadline, and apply ordered records.
 const VersionOrder = 14
 
 // Version060 is the version of release 0.6.0. It brings:

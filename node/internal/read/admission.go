@@ -49,7 +49,7 @@ func (limit queueFull) Error() string {
 	return fmt.Sprintf("%d overlaps and audiences are being counted already", int(limit))
 }
 
-// reserveKey is that of a queueFull in the context of a read in the reserve.
+// reserveKey is the key of a queueFull in the context of a read in the reserve.
 type reserveKey struct{}
 
 func onlyQuick(ctx context.Context, refusal queueFull) context.Context {

@@ -41,7 +41,7 @@ func (rd *Reader) Backup(r Freshness) (io.ReadCloser, error) {
 		end()
 		return nil, err
 	}
-	document.Replacement, document.Replaced = nil, nil // all of these shards have it, or none
+	document.Replacement, document.Replaced = nil, nil // either all of these shards have a replacement, or none has
 	header := backup.Header{Cluster: rd.Cluster, At: rd.Clock.Time().UTC().Truncate(time.Second), Document: &document}
 
 	from, to := io.Pipe()
@@ -102,7 +102,7 @@ func (f *frozenShards) call(shard int, what uint64) ([]byte, error) {
 	return rd.Peers.Call(ctx, f.at[shard], peers.KindFrozen, request)
 }
 
-// tell tells all shards. One that does not hear it is released in time, or fails when it is read.
+// tell tells all shards. A shard that does not hear it is released in time, or fails when it is read.
 func (f *frozenShards) tell(what uint64) {
 	var telling sync.WaitGroup
 	for shard := range f.at {

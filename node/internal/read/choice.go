@@ -14,12 +14,13 @@ import (
 type cost int
 
 const (
-	// cheap ones are answered at once and leave nothing behind, so that two replicas may be asked. A node keeps to one
+	// cheap questions are answered at once and leave nothing behind, so that two replicas may be asked. A node keeps to one
 	// replica for them: its requests then share system calls, and the other nodes keep to other replicas.
 	cheap cost = iota
-	// long ones scan a shard. They go to the replica that has the fewest of this node's.
+	// long questions scan a shard. They go to the replica that has the fewest of this node's scans open.
 	long
-	// leaders ones are about the latest entries, or keep something at the replica, so they go to the leader.
+	// leaders is the cost of questions that are about the latest entries, or keep something at the replica, so they go to
+	// the leader.
 	leaders
 )
 
@@ -55,7 +56,7 @@ func (k query[Q, A]) costOf(rd *Reader, s *shards.Shard, q Q) cost {
 	return cheap
 }
 
-// choice is the replicas to ask for one read.
+// choice lists the replicas to ask for one read.
 type choice struct {
 	nodes    []string // in order
 	follower string   // see [queryRequest]

@@ -29,13 +29,13 @@ type CountsView struct {
 	Body     []byte         // the same as a JSON array, and a newline
 
 	indexes []uint64 // by shard: the entries that the counts include
-	changes uint64   // Σ of those of machines and mirrors
+	changes uint64   // the sum of the change counters of machines and mirrors
 	at      int64    // Unix seconds: the now that it was built for
 	until   int64    // Unix seconds: the next bucket ends
 	built   time.Time
 }
 
-// counts returns a view that includes at least some entries. It keeps the last one while that is true.
+// counts returns a view that includes at least some entries. It reuses the last view while that may still be served.
 func (c *core) counts(least floor) (*CountsView, error) {
 	if v := c.view.Load(); c.serves(v, least) {
 		return v, nil

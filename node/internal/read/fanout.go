@@ -64,11 +64,11 @@ func (f fanOut) each(ctx context.Context, all []*shards.Shard, weight int64, ask
 
 // bulky is a question whose reply may take more than about 1 MiB.
 type bulky interface {
-	// weight is that of [fanOut.each].
+	// weight returns the weight of a reply, for [fanOut.each].
 	weight(cluster.Settings) int64
 }
 
-// weightOfAllTitles is that of a reply which has a count for every segment.
+// weightOfAllTitles returns the weight of a reply which has a count for every segment.
 func weightOfAllTitles(s cluster.Settings) int64 { return max(1, int64(s.SegmentsMax)/10_000) }
 
 // askAll asks shards that hold every user once. add gets their answers one at a time, in any order. After an error, what it

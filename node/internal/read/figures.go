@@ -25,7 +25,7 @@ type figuresOf struct {
 // weight allows for the request too, which has the titles.
 func (q figuresOf) weight(cluster.Settings) int64 { return 1 + int64(len(q.Titles))/8192 }
 
-// figures has a number for each title in each of its lists.
+// figures is a shard's answer to a [figuresOf]. It has a number for each title in each of its lists.
 type figures struct {
 	Live, Expiring []int64
 	AtTicks        [][]int64

@@ -52,8 +52,8 @@ type attempt struct {
 	overtook bool // the first node, which has not answered yet
 }
 
-// attempts asks one node after the other, and yields their answers as they come. At each tick of late, which may be
-// nil, it asks the next beside a single open one, if the budget allows (Dean and Barroso, "The Tail at Scale", 2013).
+// attempts asks one node after the other, and yields their answers as they come. At each tick of late, which may be nil, it
+// asks the next node beside a single open request, if the budget allows (Dean and Barroso, "The Tail at Scale", 2013).
 // Requests that are open when the loop ends are cancelled, and not waited for: their node may be frozen.
 func (b *hedgeBudget) attempts(ctx context.Context, workers *wait.Workers, nodes []string, late <-chan time.Time, call func(context.Context, string) ([]byte, error)) iter.Seq[attempt] {
 	return func(yield func(attempt) bool) {

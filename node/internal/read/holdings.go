@@ -37,7 +37,7 @@ var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, loo
 	return held, nil
 }}
 
-// holdings asks all shards at once which of the segments their share of the users is in. It sets q.Users.
+// holdings asks all shards at once which of the segments their users are in. It sets q.Users.
 func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q holdingsOf) (audience.Holdings, error) {
 	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) (audience.Holdings, error) {
 		hashes, positions := make([][]byte, len(c.Shards)), make([][]int, len(c.Shards)) // by shard

@@ -68,7 +68,7 @@ var usersQuery = query[usersOf, userRows]{peers.KindUsers, lookupTimeout, func(c
 		}
 		held := slices.DeleteFunc(all, func(m fsm.Membership) bool { return !draft.Within(m.Segment, q.Prefix) })
 		if q.Prefix != "" {
-			held = append([]fsm.Membership(nil), held...) // so that the memory of the others is freed
+			held = append([]fsm.Membership(nil), held...) // so that the memory of the other memberships is freed
 		}
 		for _, m := range held {
 			room -= len(m.Segment) + lookupOverheadBytes
@@ -110,7 +110,7 @@ func (rd *Reader) User(r Freshness, id []byte) ([]fsm.Membership, error) {
 	})
 }
 
-// Users asks each shard for its share of some users.
+// Users asks each shard for the memberships of those users that it holds.
 func (rd *Reader) Users(ctx context.Context, r Freshness, ids [][]byte, prefix string) ([][]fsm.Membership, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

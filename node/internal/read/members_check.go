@@ -79,7 +79,8 @@ type pendingOf struct {
 	RowsMax  int
 }
 
-// pending is [selfStamped], or the replacements of other segments could keep it from ever being counted.
+// pending is a shard's answer to a [pendingOf]. It is [selfStamped], or the replacements of other segments could keep it
+// from ever being counted.
 type pending struct {
 	Segments []audience.Pending
 	Shape    fsm.Shape

@@ -96,7 +96,8 @@ func (u *unanswered) Unwrap() error {
 	return &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", u.shard, failures)}
 }
 
-// ask asks one replica after the other until one answers. If none does, and one was busy, the error is a *Busy.
+// ask puts the question to one replica after the other until one answers. If none does, and one was busy, the error is a
+// *Busy.
 func (k query[Q, A]) ask(ctx context.Context, rd *Reader, s *shards.Shard, index uint64, q Q) (reply queryReply[A], err error) {
 	if mirrored := s.Mirror.Tally(); mirrored != nil {
 		index = max(index, mirrored.Index())

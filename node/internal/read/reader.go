@@ -39,7 +39,7 @@ const idleWorkersMax = 32
 // Env is what a [Reader] is given.
 type Env struct {
 	Self, Cluster string    // the node's ID, and the cluster's name
-	Started       time.Time // the node
+	Started       time.Time // when the node started
 
 	Clock       *clock.Clock
 	Document    *document.Keeper
@@ -49,7 +49,7 @@ type Env struct {
 	MemberLists *memberlists.Database // nil: there is no PostgreSQL
 }
 
-// Reader answers the reads of one node. Its methods may be called from any goroutine. Those of the same names in
+// Reader answers the reads of one node. Its methods may be called from any goroutine. The methods of the same names in
 // package node say what clients may rely on.
 type Reader struct {
 	Env
@@ -123,7 +123,7 @@ type core struct {
 	adder    adder
 }
 
-// core returns the present one. The node must be in a cluster.
+// core returns the present core. The node must be in a cluster.
 func (rd *Reader) core() *core {
 	for {
 		last, present := rd.last.Load(), rd.Shards.Core() // in this order, so that an older one never replaces a newer

@@ -70,7 +70,8 @@ func addTo(sums, more []int64) {
 	}
 }
 
-// passOf is no [scan]: there is one pass at a time, and clients' scans must not make the counts old.
+// passOf asks a shard to count the saved audiences. It is no [scan]: there is one pass at a time, and clients' scans must
+// not make the counts old.
 type passOf struct {
 	Revision uint64 // of the catalog
 	Now      int64
@@ -80,7 +81,7 @@ type passOf struct {
 	Definitions []saved.Definition
 }
 
-// catalog returns the one that is asked about, which is this node's own as a rule.
+// catalog returns the catalog that is asked about, which is this node's own as a rule.
 func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
 	if own.Revision == q.Revision {
 		return own, nil

@@ -9,7 +9,7 @@ import (
 	"headcount/node/internal/replica"
 )
 
-// SavedHistory reads the notes of shard 0.
+// SavedHistory returns a saved audience's counts at the ticks in [from, to], from the notes of shard 0.
 func (rd *Reader) SavedHistory(r Freshness, a *saved.Audience, from, to int64) (saved.History, error) {
 	q := savedPeriod{a.Created, from, to, rd.Clock.Now()}
 	return fresh(rd, r, func(c *core, least floor) (saved.History, error) {

@@ -19,8 +19,8 @@ const (
 	// heavyReadsMax is how many heavy reads of its clients a node has under way, before it admits only quick ones.
 	// Each may hold a count for every segment.
 	heavyReadsMax = 32
-	// heavyPeerReadsMax is the same for the requests of other nodes: as many as one node sends. It is well below the number
-	// of requests that the peer port handles at once, which forwarded writes need too.
+	// heavyPeerReadsMax is the corresponding limit for the requests of other nodes: as many as one node sends. It is well
+	// below the number of requests that the peer port handles at once, which forwarded writes need too.
 	heavyPeerReadsMax = heavyReadsMax + fanOutMax
 	// heavyTimeout bounds one heavy read, with its waiting.
 	heavyTimeout = 30 * time.Second
@@ -159,7 +159,7 @@ func busyf(format string, args ...any) error {
 	return &fault.Busy{Reason: fmt.Sprintf(format, args...), RetryAfter: heavyRetryAfter}
 }
 
-// WriteMetrics appends those of the queue in the Prometheus text format.
+// WriteMetrics appends the queue's metrics in the Prometheus text format.
 func (q *ScanQueue) WriteMetrics(w io.Writer) {
 	q.overlaps.writeMetrics(w, "headcount_overlaps")
 	q.audiences.writeMetrics(w, "headcount_audiences")

@@ -27,7 +27,7 @@ func (f floor) version() (v []write.ShardIndex) {
 	return v
 }
 
-// stamp says of which state of a shard an answer is.
+// stamp identifies the state of a shard that an answer was read from.
 type stamp struct {
 	Index uint64 // at least
 	fsm.Shape
@@ -36,7 +36,7 @@ type stamp struct {
 // errInFlux says that what was read of the shards does not add up, and will in a moment.
 var errInFlux = &fault.Behind{Reason: "a segment is being replaced or a shard splits, and not all of that has reached this node: ask another node"}
 
-// stamped calls read, which reads of these counts, and says of which state.
+// stamped calls read on a shard's counts, and returns the stamp of the state that was read.
 func stamped(of shards.Counted, read func(shards.Counted)) (stamp, error) {
 	if of == nil {
 		return stamp{}, errInFlux
@@ -48,9 +48,9 @@ func stamped(of shards.Counted, read func(shards.Counted)) (stamp, error) {
 	return at, nil
 }
 
-// cover has shards read that hold every user once: those that the cluster began with, and the children of what was
-// read. All must have the same replacements of the titles that are read, or of all segments if none is given, so
-// that no sum has the old list of one shard and the new list of another.
+// cover calls read for a set of shards that holds every user once: the shards that the cluster began with, and the children
+// of each shard that was read. All must have the same replacements of the titles that are read, or of all segments if none
+// is given, so that no sum has the old list of one shard and the new list of another.
 func (c *core) cover(least floor, read func(*shards.Shard) (stamp, error), titles ...string) error {
 	all := fsm.Shape{Children: 1<<c.Document.Birth.Shards - 1}
 	var previous *shards.Shard

@@ -17,7 +17,7 @@ var uploadQuery = query[uploadOf, upload.Progress]{peers.KindUpload, lookupTimeo
 	return r.Machine.UploadProgress(q.ID, q.Title), nil
 }}
 
-// UploadProgress adds up that of all shards. It is linearizable.
+// UploadProgress adds up an upload's progress in all shards. It is linearizable.
 func (rd *Reader) UploadProgress(id upload.ID, title string) (upload.Progress, error) {
 	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (sum upload.Progress, err error) {
 		err = uploadQuery.askAll(rd.ctx, c, least, uploadOf{id, title}, sum.Add, title)

@@ -19,8 +19,8 @@ const preferenceAfter = 5 * time.Second
 // Want is what the cluster's document asks of a group.
 type Want struct {
 	Voters     []string
-	Arriving   []string // those of them that take the place of others
-	Leaving    []string // those of them that would only hand the leadership on
+	Arriving   []string // the voters that take the place of others
+	Leaving    []string // the voters that would only hand the leadership on
 	Preferred  string   // the node that shall lead, "" for any
 	Revision   uint64   // of the document that asks for them
 	KeepsCount bool     // no voter is removed while that would leave fewer than are wanted
@@ -105,7 +105,7 @@ func Next(v View, want Want) Step {
 	return Step{}
 }
 
-// IsDone reports whether those that shall vote do, and the group has no others.
+// IsDone reports whether all wanted voters vote, and the group has no other servers.
 func (v View) IsDone(want Want) bool {
 	return len(v.Servers) == len(want.Voters) && !slices.ContainsFunc(v.Servers, func(s Server) bool {
 		return !s.Votes || !slices.Contains(want.Voters, s.ID)

@@ -57,13 +57,13 @@ type backoff struct {
 	until time.Time
 }
 
-// New is called once this node leads the group, and has committed an entry.
+// New returns a Reconciler for a group. Call it once this node leads the group, and has committed an entry.
 func New(g Group, self string, peers Peers, logger *slog.Logger) *Reconciler {
 	return &Reconciler{group: g, self: self, peers: peers, logger: logger, changed: g.CommitIndex(), transfers: make(map[string]backoff)}
 }
 
-// View looks at the group. To count as caught up, a replica must have applied the last change of the configuration:
-// in an idle group, one that is stuck is never far behind.
+// View returns the group as this node sees it now. To count as caught up, a replica must have applied the last change of the
+// configuration: in an idle group, one that is stuck is never far behind.
 func (r *Reconciler) View() View {
 	v := View{Leader: r.self, LeaderFor: r.group.LeaderFor(), HasLeft: !r.peers.IsMember(r.self)}
 	for _, s := range r.group.Servers() {

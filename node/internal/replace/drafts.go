@@ -29,7 +29,8 @@ const (
 	draftKeptMax = 24 * time.Hour
 )
 
-// TidyDrafts is a duty of the cluster group's leader. The drafts of uploads are left to package uploads.
+// TidyDrafts empties spent and abandoned drafts, until ctx ends. It is a duty of the cluster group's leader. The drafts of
+// uploads are left to package uploads.
 func (rp *Replacer) TidyDrafts(ctx context.Context) {
 	defer rp.left.Store(nil)
 	var idle idleDrafts

@@ -31,7 +31,7 @@ type suspects struct {
 	version []write.ShardIndex
 }
 
-// RemoveOrphans is a duty of the leader of shard 0.
+// RemoveOrphans empties the drafts that only PostgreSQL has, until ctx ends. It is a duty of the leader of shard 0.
 func (rp *Replacer) RemoveOrphans(ctx context.Context, _ *replica.Replica) {
 	var last suspects
 	for wait.Pause(ctx, orphansEvery); ctx.Err() == nil && rp.MemberLists != nil; wait.Pause(ctx, orphansEvery) {

@@ -43,7 +43,7 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Replacer does a node's part. Its methods may be called from any goroutine.
+// Replacer empties and replaces segments on behalf of one node. Its methods may be called from any goroutine.
 type Replacer struct {
 	WriteTimeout time.Duration
 	MemberLists  *memberlists.Database // nil: there is no PostgreSQL

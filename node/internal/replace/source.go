@@ -14,7 +14,7 @@ import (
 
 // source is where the memberships of one request come from.
 type source interface {
-	// check is the state checking. It returns the next state, or the error that ends the request.
+	// check runs the state checking of a request. It returns the next state, or the error that ends the request.
 	check(context.Context, *request) (state, error)
 }
 

@@ -29,9 +29,10 @@ type Env struct {
 	Groups   *groups.Groups
 	Cluster  Cluster
 
-	// Schedule returns that of the ticks, nil if there is none.
+	// Schedule returns the schedule of the ticks, nil if there is none.
 	Schedule func() Schedule
-	// OutboxRoom returns by how many bytes a shard's outbox can grow before its disks refuse additions; not positive: they do.
+	// OutboxRoom returns by how many bytes a shard's outbox can grow before its disks refuse additions; the result is not
+	// positive while they refuse.
 	OutboxRoom func(shard uint32) int64
 	// Duties run on every shard's leader, beside its own. ShardZeroDuties are what one node does for the whole cluster:
 	// the leader of shard 0, which every cluster has.
@@ -60,9 +61,11 @@ type Owner interface {
 	IsLed() bool
 	// Advanced is called after each entry. It must be cheap.
 	Advanced()
-	// Changed is called instead when more has changed for readers: the machine's shape, or whether the replica serves.
+	// Changed is called instead of Advanced when more has changed for readers: the machine's shape, or whether the replica
+	// serves.
 	Changed()
-	// StopsAnswering is called just before the replica does, because it is behind. It has every write from before asOf.
+	// StopsAnswering is called just before the replica stops answering reads, because it is behind. It has every write from
+	// before asOf.
 	StopsAnswering(asOf time.Time)
 	// Vacates is called before the replica frees its memberships to install a snapshot.
 	Vacates()

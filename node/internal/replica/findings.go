@@ -9,10 +9,10 @@ import (
 	"headcount/internal/finding"
 )
 
-// refusals are those of a leader, by the limit that was reached.
+// refusals records the writes that a leader has refused, by the limit that was reached.
 type refusals struct{ segments, outbox finding.Refusals }
 
-// Findings returns what is wrong with the replica, and with the shard if it leads that.
+// Findings returns what is wrong with the replica, and with the shard if the replica leads it.
 func (r *Replica) Findings() (found []finding.Finding) {
 	shard := int(r.Shard)
 	if from := r.purges.owedFrom.Load(); from != nil && time.Since(*from) >= min(2*r.purgeSchedule().part(5), purgeWorkMax) {

@@ -46,7 +46,7 @@ func (r *Replica) lead(ctx context.Context) {
 // Only then may it answer for the shard.
 func (r *Replica) SettledTerm() uint64 { return r.settled.Load() }
 
-// Submit gives a batch to the proposer: see [write.Proposer.Submit].
+// Submit gives a batch to the proposer, and waits until it is applied: see [write.Proposer.Submit].
 func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (write.Delivery, error) {
 	if b.IsReplacement() {
 		failpoint.Reach(failpoint.ReplacementArrived, r.Group.Name())

@@ -73,8 +73,8 @@ func (m replicaMachine) tellOwner() {
 	}
 }
 
-// Snapshot implements [raft.FSM]. There is none after a split until a majority has the child: a replica that
-// got it would skip the split, and never make the child.
+// Snapshot implements [raft.FSM]. No snapshot is taken after a split until a majority has the child: a replica that got it
+// would skip the split, and never make the child.
 func (m replicaMachine) Snapshot() (raft.FSMSnapshot, error) {
 	if m.isVacant() || m.hasNewChild(m.Document.Stored()) {
 		return nil, raft.ErrNothingNewToSnapshot

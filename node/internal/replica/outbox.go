@@ -22,21 +22,21 @@ const (
 	batchFullRows  = 10_000 // a batch of so many is not delayed
 )
 
-// Outbox is a shard leader's view of its outbox, for one leadership.
+// Outbox is a shard leader's view of its outbox, the writes that PostgreSQL has yet to get. It is valid for one leadership.
 type Outbox struct {
 	of      *Replica
 	offered uint64 // the last entry that Next has returned
 	idle    uint64 // the index of the last call of Next, if it found nothing
 }
 
-// Outbox returns it to a duty of the leader.
+// Outbox returns a new view of the shard's outbox, for a duty of the leader.
 func (r *Replica) Outbox() *Outbox { return &Outbox{of: r} }
 
-// Next waits until there are entries above index and returns some of them, whole:
-// as many as fit into rowsMax rows, at least one. A small batch is delayed to fill, unless it
-// begins with entries that were returned before. There are no entries before this leadership
-// has acknowledged something. It is called from one goroutine at a time. After a call that has found nothing, the
-// caller reads PostgreSQL's cursor before the next.
+// Next waits until the outbox has entries above index, and returns some of them, each whole: as many as fit into rowsMax
+// rows, at least one. A small batch is delayed to fill, unless it begins with entries that were returned before. There are
+// no entries before this leadership has acknowledged something. Next returns the error of ctx if that ends first. Only one
+// goroutine at a time may call it. After a call that has found nothing, the caller must read PostgreSQL's cursor before the
+// next call.
 func (o *Outbox) Next(ctx context.Context, index uint64, rowsMax int) (fsm.OutboxBatch, error) {
 	if index == o.idle && index >= o.Acked() {
 		o.of.copyIdleAt.Store(o.of.Clock.Now())
@@ -104,7 +104,7 @@ func (o *Outbox) Ancestors() []cluster.Ancestor {
 	return o.of.birth().Ancestors
 }
 
-// Resynced is [cluster.State.NotedResync] for this shard.
+// Resynced returns [cluster.State.NotedResync] for this shard.
 func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o.of.Shard) }
 
 // FailsAt notes at which segment's emptying or replacement the copy fails; "": at none.
@@ -132,13 +132,14 @@ func (o *Outbox) Parts(entry uint64) uint64 {
 	return uint64(o.of.birth().Shards) << o.of.Machine.Depth(entry)
 }
 
-// Revision returns that of the cluster's document, by which replacements are numbered.
+// Revision returns the revision of the cluster's document, by which replacements are numbered.
 func (o *Outbox) Revision() uint64 { return o.of.Document.Newest().Revision }
 
 // Sync waits until [Outbox.Revision] is the latest.
 func (o *Outbox) Sync(ctx context.Context) error { return o.of.Cluster.Sync(ctx) }
 
-// After is [fsm.Machine.OutboxAfter].
+// After returns, for each shard that this one was split from, the index up to which its outbox must be copied first: see
+// [fsm.Machine.OutboxAfter].
 func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 
 // Overtaken notes that PostgreSQL has the entries up to index, except for the large segments that it is still emptying

@@ -6,7 +6,7 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// HashKey returns the cluster's, under which PostgreSQL keeps its suppressed users.
+// HashKey returns the cluster's hash key, under which PostgreSQL keeps its suppressed users.
 func (o *Outbox) HashKey() [16]byte { return [16]byte(o.of.birth().HashKey) }
 
 // HasOlderNodes reports whether a node says that it runs a program whose copy stops at a schema with suppressions. A

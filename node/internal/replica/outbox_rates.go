@@ -33,7 +33,8 @@ type outboxSample struct {
 	at    time.Time
 }
 
-// MeasureOutbox is a duty of the leader. Meanwhile, [Replica.Report] has the rates.
+// MeasureOutbox samples the outbox once a second, until ctx ends. It is a duty of the leader. While it runs,
+// [Replica.Report] has the rates.
 func (r *Replica) MeasureOutbox(ctx context.Context) {
 	defer r.rates.reset()
 	wait.Every(ctx, time.Second, func() {

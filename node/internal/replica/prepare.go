@@ -40,7 +40,7 @@ func (r *Replica) dueSplit() (_ cluster.Split, ok bool) {
 	return cluster.Split{}, false
 }
 
-// awaitDueSplit returns the next such split. It is not ok if ctx ends before.
+// awaitDueSplit waits for the next split of this shard that the document prepares. It is not ok if ctx ends before.
 func (r *Replica) awaitDueSplit(ctx context.Context) (split cluster.Split, ok bool) {
 	ok = ctx.Err() == nil && r.Document.Until(ctx, func() (due bool) {
 		split, due = r.dueSplit()
@@ -68,8 +68,8 @@ func (r *Replica) prepareSplits() {
 	}
 }
 
-// beginPreparation returns nil if it is too late for one, or too early: a replica that is catching up would divide an
-// outdated state, perhaps for an earlier split.
+// beginPreparation starts to prepare a split. It returns nil if it is too late for that, or too early: a replica that is
+// catching up would divide an outdated state, perhaps for an earlier split.
 func (r *Replica) beginPreparation(child int, stop context.CancelFunc) (*preparation, error) {
 	r.drafting.Lock()
 	defer r.drafting.Unlock()

@@ -50,7 +50,7 @@ type purges struct {
 	// since is [fsm.Horizon.Since] of the oldest of the files. It is not stored: a replica that starts takes them to be as
 	// old as the cluster, which also covers a purge that was interrupted.
 	since    atomic.Int64
-	restored atomic.Int64 // the same of the snapshots that have arrived since the last purge began; 0: none
+	restored atomic.Int64 // like since, for the snapshots that have arrived since the last purge began; 0: none
 	owedFrom atomic.Pointer[time.Time]
 
 	// For the goroutine that purges.

@@ -72,8 +72,8 @@ type Replica struct {
 	overtaken      atomic.Uint64 // see [Outbox.Overtaken]
 
 	preparation atomic.Pointer[preparation] // nil: no split is being prepared here
-	unprepared  atomic.Pointer[error]       // of the last attempt to begin one
-	drafting    sync.Mutex                  // held while one is begun or taken: it and the split write the same directory
+	unprepared  atomic.Pointer[error]       // the error of the last attempt to begin a preparation
+	drafting    sync.Mutex                  // held while a preparation is begun or taken: it and the split write the same directory
 
 	settled  atomic.Uint64 // see [Replica.SettledTerm]
 	progress progress
@@ -92,7 +92,7 @@ type Replica struct {
 
 // Start says with what a replica begins. The zero value is what the disk has.
 type Start struct {
-	Seed   *fsm.Machine // it was seeded from this just now
+	Seed   *fsm.Machine // the machine that the group was seeded from just now
 	AsOf   time.Time    // the seed has every write from before then, so the replica serves at once; zero: not known
 	Healed bool         // its data was set aside, and it begins with nothing
 }
@@ -131,7 +131,7 @@ func Open(ctx context.Context, env *Env, owner Owner, shard uint32, start Start)
 	return r, nil
 }
 
-// firstVoters returns those that the shard begins with if it is for this node to begin it, otherwise nil.
+// firstVoters returns the voters that the shard begins with if it is for this node to begin it, otherwise nil.
 func (r *Replica) firstVoters() (ids []string) {
 	birth, placed := r.birth(), r.placed()
 	if r.Document.Stored().IsPlaced() {

@@ -9,7 +9,8 @@ import (
 	"headcount/raftgroup"
 )
 
-// Report returns what this node says of the replica to the others. If it leads, that has [peers.GroupReport.Copied].
+// Report returns what this node says of the replica to the others. If the replica leads, the report has
+// [peers.GroupReport.Copied].
 func (r *Replica) Report() peers.GroupReport {
 	term := r.settled.Load() // before its status is taken
 	g := peers.ReportGroup(r.Group)

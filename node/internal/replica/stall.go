@@ -17,9 +17,9 @@ const (
 	lagMax = AgeMax - 3*peers.ReportEvery
 )
 
-// After how many heartbeat timeouts in which it applied nothing of what is committed a replica gives up its
-// leadership, and its data. One that is inside a split cannot be closed, and may only be slow: it has longer,
-// counted from when another replica has finished.
+// After how many heartbeat timeouts in which it applied nothing of what is committed a replica gives up its leadership, and
+// its data. A replica that is inside a split cannot be closed, and may only be slow: it has longer, counted from when
+// another replica has finished.
 const (
 	stalledLeaderTimeouts  = 5
 	stalledReplicaTimeouts = 30

@@ -21,8 +21,8 @@ func (r *run) groupTitlesMax() int {
 	return 16
 }
 
-// nextGroup returns those of the first titles that are loaded together. Segments that are only emptied stay among
-// themselves, so that they never wait for memory.
+// nextGroup returns the prefix of titles that is loaded as one group. Segments that are only emptied stay among themselves,
+// so that they never wait for memory.
 func (r *run) nextGroup(titles []string) []string {
 	n, members := 1, r.sizes[titles[0]]
 	for ; n < min(len(titles), r.groupTitlesMax()); n++ {

@@ -154,8 +154,8 @@ func (l *loader) putInPlace(ctx context.Context, titles []string, draftOf func(s
 	return err
 }
 
-// dropLeftovers needs a mark that is later than their loads. One that is still on its way is then outdated, and cannot
-// put an emptied draft in a segment's place.
+// dropLeftovers removes the drafts that earlier runs and attempts have left. It needs a mark that is later than their loads.
+// A load that is still on its way is then outdated, and cannot put an emptied draft in a segment's place.
 func (r *run) dropLeftovers(ctx context.Context) error {
 	l, err := r.newLoader()
 	if err != nil {
@@ -170,8 +170,8 @@ func (r *run) dropLeftovers(ctx context.Context) error {
 	return nil
 }
 
-// eraseSuppressed is the only change that a run makes to PostgreSQL. Such rows come from writes that a restored
-// cluster took before it had the suppression again.
+// eraseSuppressed erases the suppressed users who still have rows. That is the only change that a run makes to PostgreSQL.
+// Such rows come from writes that a restored cluster took before it had the suppression again.
 func (l *loader) eraseSuppressed(ctx context.Context) (err error) {
 	if len(l.suppressed) == 0 {
 		return nil
@@ -221,7 +221,7 @@ func (l *loader) awaitRoom(ctx context.Context, to *shards.Shard) error {
 	}
 }
 
-// settle waits for the records in flight, also after a failure. It returns the first one.
+// settle waits for the records in flight, also after a failure. It returns the first failure.
 func (l *loader) settle(failure error) error {
 	for _, x := range l.inFlight {
 		status, _, err := x.Wait()

@@ -22,7 +22,7 @@ const (
 	// A cluster that would lose more than half of its memberships, and more than so many, likely has the wrong database.
 	lossMin = 1000
 
-	// titlesMax is how many an error names.
+	// titlesMax is how many titles an error names.
 	titlesMax = 20
 
 	// largeLoss is the percentage of its members beyond which a segment that loses them is named, as by an import.
@@ -69,8 +69,8 @@ type run struct {
 	sizes     map[string]int64    // in PostgreSQL
 	held      int64               // memberships of the cluster
 	leftovers []string            // drafts of other runs, and of attempts of this one
-	imports   map[string]draft.ID // their drafts on either side, by title
-	replaced  []string            // [cluster.State.Replaced] when it was made, and the keys that spend those
+	imports   map[string]draft.ID // the drafts of imports on either side, by title
+	replaced  []string            // [cluster.State.Replaced] when the plan was made, and the keys that spend the imports
 	gapNotes  string              // likewise [shared.Flaws.GapNotes]: a later gap may be in a segment that is done
 }
 
@@ -116,7 +116,7 @@ func (r *run) tidy() {
 	}
 }
 
-// prepare makes the plan, and then has writes refused. Those in between leave the plan right: a segment that it does not
+// prepare makes the plan, and then has writes refused. Writes in between leave the plan right: a segment that it does not
 // have is new to both sides. Only a replacement moves what the sides differ in to another title.
 func (r *run) prepare(ctx context.Context) error {
 	if err := r.step(ctx, shared.Comparing, r.plan); err != nil {
@@ -138,7 +138,8 @@ func (r *run) prepare(ctx context.Context) error {
 	})
 }
 
-// findIncomplete has the lists of such segments refused. They are loaded all the same, to lose their erased users.
+// findIncomplete records the incomplete segments, so that their lists are refused. They are loaded all the same, to lose
+// their erased users.
 func (r *run) findIncomplete(ctx context.Context) (err error) {
 	r.incomplete, err = r.runner.Checks.FindIncomplete(ctx, r.smaller, r.Dry)
 	return err

@@ -63,7 +63,7 @@ type Runner struct {
 	running atomic.Bool // on this node, which may still be planning
 }
 
-// Options are those of one run.
+// Options configure one run.
 type Options struct {
 	Force bool // it goes on in spite of doubts about PostgreSQL
 	Dry   bool // it ends with its plan

@@ -68,7 +68,7 @@ func (r *run) step(ctx context.Context, name string, do func(context.Context) er
 	}
 }
 
-// setMark writes one, and waits until PostgreSQL has it.
+// setMark writes a mark, and waits until PostgreSQL has it.
 func (r *run) setMark(ctx context.Context) error {
 	mark, err := r.writeMark(ctx)
 	// Only what moves towards the first mark is an advance: later ones move the other cursors while one is stuck.
@@ -97,7 +97,7 @@ func (r *run) setMark(ctx context.Context) error {
 	return err
 }
 
-// writeMark waits while an outbox is full.
+// writeMark writes a mark to all shards. It waits while an outbox is full.
 func (r *run) writeMark(ctx context.Context) (shared.Mark, error) {
 	for rn := r.runner; ; {
 		_, version, err := rn.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(r.unused)})

@@ -12,8 +12,8 @@ import (
 	"headcount/raftgroup"
 )
 
-// Core is a node's shards by one stored document: what requests are routed by. It is immutable. Another takes its
-// place when the document changes, or a replica comes or goes.
+// Core is a node's shards by one stored document: what requests are routed by. It is immutable. A new Core takes its place
+// when the document changes, or a replica comes or goes.
 type Core struct {
 	Document *cluster.State
 	Shards   []*Shard
@@ -48,7 +48,7 @@ func (set *Set) Renew() {
 	}
 }
 
-// Await returns the first core of which something is true, nil if ctx ends before.
+// Await returns the first core for which holds returns true, nil if ctx ends before.
 func (set *Set) Await(ctx context.Context, holds func(*Core) bool) *Core {
 	for {
 		c := set.Core()
@@ -100,7 +100,7 @@ func (c *Core) Answerer(s *Shard) *Shard {
 	return s
 }
 
-// Replicas lists those of this node that are whole.
+// Replicas lists the replicas of this node that are whole.
 func (c *Core) Replicas() (whole []*replica.Replica) {
 	for _, s := range c.Shards {
 		if r := s.Whole(); r != nil {

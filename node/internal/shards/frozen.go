@@ -48,7 +48,7 @@ func (f *Frozen) Take(r *replica.Replica, backup string) error {
 	began, hadIDs := time.Now(), hasIDs(r.Machine)
 	write, release := r.Machine.Freeze()
 	f.left = func() time.Duration { return FrozenFor }
-	if hadIDs || hasIDs(r.Machine) { // it keeps them, and the spool's files, from being purged
+	if hadIDs || hasIDs(r.Machine) { // the snapshot keeps the IDs, and the spool's files, from being purged
 		f.left = func() time.Duration { return min(FrozenFor, r.CopyMax()-time.Since(began)) }
 	}
 	from, to := io.Pipe()
@@ -73,7 +73,7 @@ var ErrGivenUp = errors.New("the backup was given up here, because it has stalle
 // release ends the snapshot, if there is one. The caller holds mu.
 func (f *Frozen) release() {
 	if f.backup != "" {
-		f.backup, f.left = "", nil // that has the replica, which may move away
+		f.backup, f.left = "", nil // left refers to the replica, which may move away
 		f.expiry.Stop()
 		_ = f.content.Close() // never fails
 		f.writing.Wait()

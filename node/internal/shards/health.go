@@ -32,7 +32,7 @@ func (h *Health) UnledFor() time.Duration {
 	return time.Duration(h.unled.Load()) * peers.ReportEvery
 }
 
-// LeaderlessFor returns for how long there has been none at all.
+// LeaderlessFor returns for how long the shard has had no leader at all.
 func (h *Health) LeaderlessFor() time.Duration {
 	return time.Duration(h.leaderless.Load()) * peers.ReportEvery
 }
@@ -80,7 +80,7 @@ func (s *Shard) leadership() (exists, current bool) {
 	return exists || told != "" && s.Age() <= replica.BehindMax, leader.IsCurrent()
 }
 
-// HasLeader looks now, where [Health] may be half a second old.
+// HasLeader reports whether the shard has a leader now, whereas [Health] may be half a second old.
 func (s *Shard) HasLeader() bool {
 	exists, _ := s.leadership()
 	return exists

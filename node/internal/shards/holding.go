@@ -44,7 +44,7 @@ func (s *Shard) isHere(c *Core) bool {
 	return !c.Document.IsPlaced() || c.Placed[s.Number].IsOn(s.set.Self)
 }
 
-// open returns this node's replica, and opens it if need be. It returns nil for one that [Shard.Adopt] is to make.
+// open returns this node's replica, and opens it if need be. It returns nil for a replica that [Shard.Adopt] is to make.
 func (s *Shard) open(c *Core) (*replica.Replica, error) {
 	s.opening.Lock()
 	defer s.opening.Unlock()

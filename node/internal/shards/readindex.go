@@ -21,7 +21,7 @@ const retryPause = 5 * time.Millisecond
 // them. So however many read, a node has one such request to a shard's leader on its way.
 type readRounds struct {
 	mu   sync.Mutex
-	next *readRound    // for those who come now; nil: nobody waits for it
+	next *readRound    // for the reads that come now; nil: nobody waits for it
 	wake chan struct{} // capacity 1: one note that there is a round to begin is enough
 }
 

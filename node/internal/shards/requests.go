@@ -75,7 +75,7 @@ func (set *Set) Replica(shard uint32) (*replica.Replica, error) {
 	return nil, errors.New(cmp.Or(s.WhyDamaged(), fmt.Sprintf("shard %d is not open on this node", shard)))
 }
 
-// ServingReplica returns it if it answers reads.
+// ServingReplica returns this node's replica of a shard, or an error unless the replica answers reads.
 func (set *Set) ServingReplica(shard uint32) (*replica.Replica, error) {
 	r, err := set.Replica(shard)
 	if err == nil && !(r.Serves() && set.Clock.IsKnown()) {

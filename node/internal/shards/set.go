@@ -58,7 +58,7 @@ func New(ctx context.Context, env Env) *Set {
 	return set
 }
 
-// Core returns the present one, nil until this node is in a cluster.
+// Core returns the present core, nil until this node is in a cluster.
 func (set *Set) Core() *Core { return set.core.Load() }
 
 // Close waits for the shards, whose context must have ended, and closes their replicas.

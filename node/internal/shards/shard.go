@@ -35,7 +35,7 @@ type Shard struct {
 	recheck    wait.Wakeup // of keepMirror: the replica may no longer do without it
 
 	Replica atomic.Pointer[replica.Replica] // nil: this node has none open
-	opening sync.Mutex                      // held while one is made or opened
+	opening sync.Mutex                      // held while a replica is made or opened
 }
 
 func newShard(set *Set, number uint32) *Shard {
@@ -92,7 +92,7 @@ type Counted interface {
 	UsedBytes() int64
 }
 
-// Counts returns the replica's or the mirror's, whichever is further; nil if neither has any yet.
+// Counts returns the counts of the replica or of the mirror, whichever is further; nil if neither has any yet.
 func (s *Shard) Counts() Counted {
 	mirrored := s.Mirror.Tally()
 	if r := s.Serving(); r != nil && (mirrored == nil || r.Machine.Index() >= mirrored.Index()) {
@@ -164,7 +164,7 @@ func (s *Shard) Add(lane write.Lane, record fsm.Record, then write.Then, ordered
 	return s.Writes.Add(lane, record, then, ordered)
 }
 
-// Age returns that of [Shard.Counts]; if there are none, for how long this node has been without.
+// Age returns the age of [Shard.Counts]; if there are none, for how long this node has been without.
 func (s *Shard) Age() time.Duration {
 	mirrored := s.Mirror.Age()
 	switch r := s.Serving(); {

@@ -18,7 +18,8 @@ const rateMin, rateMax = 4_000, 100_000
 
 const refreshEvery = 100 * time.Millisecond
 
-// Throttle does nothing between calls. Any goroutine may use it.
+// Throttle tracks the bulk requests that the copy has not passed yet. It has no goroutine of its own. Any goroutine may use
+// it.
 type Throttle struct {
 	// LagMax returns the setting; 0: off.
 	LagMax func() time.Duration

@@ -72,7 +72,7 @@ func (tp *Topology) leave(ctx context.Context, id string) error {
 	if len(rest) == 0 {
 		return fault.Refusedf("node %s is the last one that votes: without it the cluster is no more", id)
 	}
-	// To remove one that is silent costs no vote.
+	// To remove a node that is silent costs no vote.
 	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
 		return fault.Refusedf("without node %s only %d of %d voters would be alive, which is no majority: bring the others back first", id, alive, len(rest))
 	}

@@ -41,7 +41,7 @@ func (tp *Topology) CheckRivals(ctx context.Context) error {
 	return asking.Wait()
 }
 
-// admitInvited takes them in as they come, until all are there or ctx ends.
+// admitInvited admits the invited nodes as they answer, until all are there or ctx ends.
 func (tp *Topology) admitInvited(ctx context.Context) {
 	for ; len(tp.invited()) > 0 && ctx.Err() == nil; wait.Pause(ctx, time.Second) {
 		if err := tp.CheckRivals(ctx); err != nil {

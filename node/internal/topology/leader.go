@@ -67,7 +67,8 @@ func (tp *Topology) advanceNode(ctx context.Context, node cluster.Node, hasAll, 
 	}
 }
 
-// advanceNodes does that in a cluster without a placement, by what the shards' leaders report.
+// advanceNodes calls [Topology.advanceNode] for each joining or leaving node in a cluster without a placement, by what the
+// shards' leaders report.
 func (tp *Topology) advanceNodes(ctx context.Context, state *cluster.State) {
 	for id, node := range state.Nodes {
 		if node.State == cluster.Member {

@@ -16,7 +16,8 @@ const (
 	spreadAfterLeave = 2 * time.Minute
 )
 
-// spreadDelay is that wait. Every node keeps it, because the leader of the cluster group may be the one that leaves.
+// spreadDelay is the wait between a change of the nodes and the splits that follow it. Every node keeps it, because the
+// leader of the cluster group may be the one that leaves.
 type spreadDelay struct {
 	mu    sync.Mutex
 	heard map[string]bool // by node: it has answered at some time

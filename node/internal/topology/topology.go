@@ -12,7 +12,7 @@
 //
 //	answer.go, admission.go      checking and committing what is asked for
 //	leader.go, placement.go      twice a second: settings, silent nodes, moves, and the group's own voters
-//	splits.go                    with them: the splits that an operator or the number of nodes asks for
+//	splits.go                    at the same times: the splits that an operator or the number of nodes asks for
 //
 // The leader only writes down what shall be. The leader of each shard carries that out, and says when it is done:
 // see packages replica and reconcile.
@@ -53,7 +53,7 @@ type Shards interface {
 	Room() cluster.Room
 }
 
-// Options are what [Topology] is given. Those without a comment are the node's options of the same name.
+// Options are what [Topology] is given. Fields without a comment are the node's options of the same name.
 type Options struct {
 	Self      peers.Addresses
 	Zone      string
@@ -90,7 +90,7 @@ type Topology struct {
 	recording sync.Mutex // keeps the end of a resync apart from [Topology.Record]
 }
 
-// New returns Topology that answer the requests of other nodes.
+// New returns a Topology that answers the requests of other nodes.
 func New(o Options) *Topology {
 	tp := &Topology{Options: o}
 	tp.TakeFile(o.First.Settings)

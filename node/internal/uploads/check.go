@@ -26,7 +26,7 @@ func undecided(err error) error {
 	return &fault.NotApplied{Reason: "this node cannot learn the state of the upload: " + err.Error(), RetryAfter: time.Second}
 }
 
-// Progress returns that of an open upload.
+// Progress returns the progress of an open upload.
 func (k *Keeper) Progress(ctx context.Context, id upload.ID, title string) (upload.Progress, error) {
 	if err := k.CheckOpen(ctx, id); err != nil {
 		return upload.Progress{}, err

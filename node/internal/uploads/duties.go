@@ -27,11 +27,11 @@ const (
 	shortMax = 10 * time.Second
 	sweepMax = 2 * time.Minute
 
-	// erasuresFree is how many an upload that adds may remember while memory is full: about a megabyte.
+	// erasuresFree is how many erasures an upload that adds may remember while memory is full: about a megabyte.
 	erasuresFree = 100_000
 )
 
-// ExpireLeases is a duty of the cluster group's leader.
+// ExpireLeases ends the uploads whose lease is over, until ctx ends. It is a duty of the cluster group's leader.
 func (k *Keeper) ExpireLeases(ctx context.Context) {
 	leading := time.Now()
 	wait.Every(ctx, lookEvery, func() {

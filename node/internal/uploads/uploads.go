@@ -28,8 +28,8 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Keeper does a node's part. Any goroutine may use it. Its errors are a *NotFound for an upload that has ended, and a
-// *Refused for a segment that the upload cannot replace.
+// Keeper begins, checks and ends uploads on behalf of one node. Any goroutine may use it. Its errors are a *NotFound for an
+// upload that has ended, and a *Refused for a segment that the upload cannot replace.
 type Keeper struct {
 	Clock    *clock.Clock
 	Document *document.Keeper
@@ -40,7 +40,7 @@ type Keeper struct {
 	Logger   *slog.Logger
 }
 
-// Begin returns once all shards know the upload and its first targets.
+// Begin opens an upload, and returns once all shards know the upload and its first targets.
 func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets []string) error {
 	err := k.change(ctx, cluster.UploadChange{ID: id, Lease: lease})
 	if refusal, ok := errors.AsType[*fault.Refused](err); ok {
@@ -64,7 +64,7 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 	return err
 }
 
-// Renew begins the lease anew, and adds targets.
+// Renew restarts an upload's lease, and adds targets.
 func (k *Keeper) Renew(ctx context.Context, id upload.ID, targets []string) error {
 	// A document that changes all the time would keep replacements from beginning.
 	if u := k.Document.Newest().Upload(id); u == nil || u.Renewed != k.Clock.Now() {

@@ -18,7 +18,7 @@ type ShardIndex struct {
 	Index uint64
 }
 
-// Then is told what became of a write: what [Ticket.Wait] returns.
+// Then is a callback that gets the result of a write: the values that [Ticket.Wait] returns.
 type Then func(fsm.Status, ShardIndex, error)
 
 // Delivery is what became of a batch that was applied.
@@ -38,8 +38,8 @@ type batch struct {
 	share   Share // set before its round leaves
 	records []byte
 	count   int
-	alone   bool // its record takes no others beside it
-	loads   bool // except of [fsm.OpLoadSegment], like itself
+	alone   bool // its record shares the batch with no other
+	loads   bool // but records of [fsm.OpLoadSegment] may share it
 	ordered bool // it is sent when all before it are settled
 	began   time.Time
 	due     time.Time // it fails then
@@ -103,7 +103,7 @@ func (t Ticket) Ended() *fsm.Ended {
 	return &b.Ended[t.position]
 }
 
-// setEnded takes one for each record with the status [fsm.Erased]. It ignores any other number of them.
+// setEnded sets d.Ended from one element for each record with the status [fsm.Erased]. It ignores any other number of them.
 func (d *Delivery) setEnded(ended []fsm.Ended) {
 	byRecord, erasures := make([]fsm.Ended, len(d.Statuses)), 0
 	for i, status := range d.Statuses {

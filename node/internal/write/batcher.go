@@ -53,7 +53,7 @@ type BatcherOptions struct {
 	Route    Route
 	Rounds   *ByLane[Rounds] // shared by all shards of the node
 	Shards   func() int      // how many the node's writes spread over
-	Timely   Timely          // nil: it always is
+	Timely   Timely          // nil: the node always counts as timely
 	Timeout  time.Duration   // from a batch's first write until it fails
 	BytesMax int             // of all that is queued
 }

@@ -55,8 +55,8 @@ func (p *proposer) settle(group []*submission, applied any, err error) {
 	}
 }
 
-// turnedAway refuses a batch that is not taken now. One that is applied already it answers: the leader
-// before may have ended between the two.
+// turnedAway refuses a batch that is not taken now. A batch that is applied already gets its answer instead: the previous
+// leader may have ended between applying and answering.
 func (p *proposer) turnedAway(s *submission) bool {
 	why := p.Refusal(s.batch)
 	if !s.due.IsZero() && time.Now().After(s.due) { // after a pause of the process, this may come before the timer of its context

@@ -111,8 +111,8 @@ func (g *Gate) startDelay(last *round) {
 	g.waitFor(want, latest, last.shards)
 }
 
-// nodesPerDelay is for how many nodes [fillDelayMax] is enough. The last of more comes later, and a leader that gave up on it
-// would pay for more entries in each round, the more nodes there are.
+// nodesPerDelay is for how many nodes [fillDelayMax] is enough. With more nodes, the last one comes later, and a leader that
+// gave up on it would pay for more entries in each round, the more nodes there are.
 const nodesPerDelay = 3
 
 // waitFor starts the delay for the parts of some nodes' shares. The caller holds mu.

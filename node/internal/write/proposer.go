@@ -183,7 +183,7 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-// setOpen opens the proposer, or closes it and sends away who waits.
+// setOpen opens the proposer, or closes it and refuses the batches that wait.
 func (p *proposer) setOpen(open bool) {
 	p.mu.Lock()
 	p.mu.open = open
