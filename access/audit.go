@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// Audit writes a line of the audit log, whatever the logger's level.
+// Audit writes a line to the audit log, whatever the logger's level is.
 func Audit(logger *slog.Logger, action string, args ...any) {
 	line := slog.NewRecord(time.Now(), slog.LevelInfo, "audit", 0)
 	line.Add("action", action)

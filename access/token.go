@@ -1,5 +1,5 @@
-// Package access says who may do what through the HTTP API: tokens, their roles, and the titles that they
-// are limited to.
+// Package access defines the tokens of the HTTP API: their roles, and the prefix of the segment titles that each may use.
+// [Tokens.Find] returns the token of a request.
 //
 // A token has 128 random bits, so a plain SHA-256 is enough to store it, and the time that it takes to
 // look one up by its hash tells nothing about it.
@@ -31,7 +31,7 @@ const (
 	Curate                    // saved audiences and watches, which Write allows too
 	Add                       // adding and renewing memberships, which Write allows too
 
-	// All allows every request but those of Members: whatever Monitor allows, Operate allows too.
+	// All is the set of roles that allows every request except those that need Members. Operate allows whatever Monitor does.
 	All = Read | Write | Operate
 )
 
@@ -63,7 +63,7 @@ func (r Roles) String() string {
 	return strings.Join(names, ", ")
 }
 
-// Hash is what is stored of a token.
+// Hash is the SHA-256 of a token's secret. The secret itself is not stored.
 type Hash [sha256.Size]byte
 
 // ParseHash reads a hash as [Token.Entry] writes it. Its error repeats nothing of the text, which may be a secret.
@@ -81,10 +81,10 @@ type Token struct {
 	Name   string // for the log
 	Hash   Hash
 	Roles  Roles
-	Prefix string // of all titles that it may see or change
+	Prefix string // of all segment titles that the token may see or change
 }
 
-// NewToken draws a secret.
+// NewToken generates a random secret, and returns it with its token.
 func NewToken(name string, roles Roles, prefix string) (t Token, secret string) {
 	secret = "hc_" + rand.Text()
 	return Token{name, sha256.Sum256([]byte(secret)), roles, prefix}, secret
@@ -99,7 +99,7 @@ func (t Token) Entry() string {
 	return fmt.Sprintf(`{name: %q, roles: [%s],%s hash: "sha256:%x"}`, t.Name, t.Roles, prefix, t.Hash)
 }
 
-// Covers reports whether a title is within the token's prefix. A temporary segment counts as the one that it will replace.
+// Covers reports whether a title is within the token's prefix. A temporary segment counts as the segment that it will replace.
 func (t *Token) Covers(title []byte) bool {
 	if t.Prefix != "" && draft.MayBeOne(title) {
 		return draft.Within(string(title), t.Prefix)
@@ -113,7 +113,7 @@ func (t *Token) MayRemove() bool { return t.Roles&Write != 0 }
 // Anybody stands for every client where there are no tokens.
 var Anybody = &Token{Roles: All}
 
-// Tokens are those that are valid. nil makes every client [Anybody]; an empty set lets nobody in.
+// Tokens is the set of valid tokens. A nil set makes every client [Anybody]; an empty set lets nobody in.
 type Tokens map[Hash]*Token
 
 // NewTokens returns a set that is not nil.

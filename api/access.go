@@ -19,10 +19,10 @@ import (
 	"headcount/node"
 )
 
-// Policy says who is let in. The zero value: everybody but the pages of other sites.
+// Policy says which clients are admitted. The zero value admits everybody except the web pages of other sites.
 type Policy struct {
 	Tokens      access.Tokens
-	OpenMetrics bool     // they need no token
+	OpenMetrics bool     // the metrics need no token
 	Origins     []string // of pages that may call the API, such as https://dash.example.com
 	MemberLists bool     // without Tokens, everybody has the role [access.Members] too
 
@@ -30,8 +30,8 @@ type Policy struct {
 	ClientCAs  *x509.CertPool // clients need a certificate that the listener has verified by these; nil: none
 }
 
-// SetPolicy puts a policy in force, from the next request on. If it revokes the token of an upload or a backup that is
-// under way, that ends at its next piece.
+// SetPolicy puts a policy in force, from the next request on. If it revokes the token of an upload or a backup that is under way,
+// that request ends at its next read or write.
 func (s *Server) SetPolicy(p Policy) { s.policy.Store(&p) }
 
 var anybodyWithMembers = &access.Token{Roles: access.All | access.Members}
@@ -50,18 +50,18 @@ type connVerdict int
 const (
 	connAdmitted connVerdict = iota
 	connLacksTLS
-	connOutdated // it was accepted under other authorities of clients
+	connOutdated // the connection was accepted under other client certificate authorities
 	connLacksCertificate
 )
 
-// judge is asked for every request, by the routes and by the fast path.
+// judge checks a connection's TLS and client certificate. Both the routes and the fast path call it for every request.
 func (p *Policy) judge(c net.Conn) connVerdict {
 	if !p.RequireTLS && p.ClientCAs == nil {
 		return connAdmitted
 	}
 	switch conn, then := fastpath.TLS(c); {
 	case !p.RequireTLS:
-		return connLacksCertificate // without RequireTLS none is looked at
+		return connLacksCertificate // without RequireTLS, no certificate is checked
 	case conn == nil:
 		return connLacksTLS
 	case p.ClientCAs == nil:
@@ -74,8 +74,7 @@ func (p *Policy) judge(c net.Conn) connVerdict {
 	return connAdmitted
 }
 
-// admit finds out whose the request is, and refuses it if the route is not for them. No byte of the
-// body has been read.
+// admit authenticates the request, and refuses it if its sender may not use the route. No byte of the body has been read yet.
 func (x *exchange) admit() bool {
 	policy, route := x.server.policy.Load(), x.route
 	verdict := policy.judge(x.ctx.Conn())
@@ -123,7 +122,8 @@ func (x *exchange) admit() bool {
 	return false
 }
 
-// getToken tells the sender what it may do, so that the console offers no more, and a dry run knows what would be refused.
+// getToken answers with the permissions of the sender's token, so that the console offers only what is allowed, and a dry run
+// knows what would be refused.
 func (x *exchange) getToken() {
 	reply := struct {
 		Name              string   `json:"name,omitempty"`
@@ -151,7 +151,7 @@ func (x *exchange) challenge() {
 	x.ctx.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, challenge)
 }
 
-// covers refuses the request if a title is beyond its token.
+// covers refuses the request if a title is outside the prefix of its token.
 func (x *exchange) covers(titles ...[]byte) bool {
 	for _, title := range titles {
 		if !x.who.Covers(title) {
@@ -210,7 +210,7 @@ func (x *exchange) auditCount(key string, title []byte) {
 // grant again for each piece that it receives or sends. The zero value always holds.
 type grant struct {
 	server        *Server
-	policy        *Policy // the last one under which it held
+	policy        *Policy // the last policy under which the grant held
 	authorization []byte  // the request's header
 	who           *access.Token
 	role          access.Roles // of the route

@@ -24,11 +24,11 @@ import (
 // So however many requests arrive, only as many run as keep the queue full, and a slow sender holds no room in it.
 // docs/FAULTS.md lists all bounded resources.
 
-// How many requests have a slot of each kind, if the memory allows it.
+// How many requests may hold a slot of each kind at once, if there is enough memory.
 const (
 	largeBodiesMax = 128 // bulk bodies that are read chunk by chunk
-	smallBodiesMax = 128 // the same, of at most smallBodyBytes
-	heldBodiesMax  = 16  // compressed or strict ones, which are in memory as a whole
+	smallBodiesMax = 128 // bulk bodies of at most smallBodyBytes
+	heldBodiesMax  = 16  // compressed or strict bodies, which are in memory as a whole
 	questionsMax   = 128 // large bodies of requests that only read
 	lookupsMax     = 16  // lookups of many users; each holds its memberships and its reply
 )
@@ -48,14 +48,15 @@ const (
 	// waitMax is how long a request waits before it begins, in all. With write.timeout, it is within the timeouts of the
 	// clients.
 	waitMax = 5 * time.Second
-	// slotWaitMax is the part of waitMax that a bulk request may spend on its slot. Without a rest for the queue, each
-	// body would get its slot at the last moment, be read and inflated, and then be refused.
+	// slotWaitMax is the part of waitMax that a bulk request may spend on its slot. If no time were left to wait for the queue,
+	// each body would get its slot at the last moment, be read and inflated, and then be refused.
 	slotWaitMax = 3 * time.Second
 	// laterChunkWaitMax is reached only if the cluster hardly writes at all.
 	laterChunkWaitMax = 2 * waitMax
 )
 
-// errOverloaded asks for a pause that is as long as the line of waiting requests is at least, so that the node stays busy.
+// errOverloaded refuses a bulk request that has waited too long. Its Retry-After is no longer than the waiting requests take, so
+// that the node stays busy.
 var errOverloaded = &node.NotApplied{Reason: "more bulk requests arrive than this node can write, and this one has not begun: repeat it", RetryAfter: slotWaitMax}
 
 var errStalled = &node.NotApplied{Reason: "the write queue has had no room for ten seconds", RetryAfter: time.Second}
@@ -63,17 +64,17 @@ var errStalled = &node.NotApplied{Reason: "the write queue has had no room for t
 // admission is the resources that requests wait for.
 type admission struct {
 	large, small       bodyClass
-	held               *room.Room // slots of bodies that are held, in place of those of their class
+	held               *room.Room // slots of bodies that are held, in place of the slots of their class
 	questions, lookups *room.Room // slots of reads
 
-	refusedAt atomic.Pointer[time.Time] // the latest bulk request
+	refusedAt atomic.Pointer[time.Time] // when a bulk request was last refused
 }
 
 // bodyClass is the bulk requests of one size.
 type bodyClass struct {
 	slots      *room.Room
 	queue      *room.Room // bytes of the chunks that the service has
-	queueBytes int        // its size
+	queueBytes int        // the size of queue
 	readers    sync.Pool  // of *bulk.Reader, which keeps the memory of its largest body
 }
 
@@ -91,7 +92,7 @@ func (c *bodyClass) init(queueBytes int) {
 	c.readers.New = func() any { return new(bulk.Reader) }
 }
 
-// classOf returns the class of a body of so many bytes, or of -1 if its length is not known.
+// classOf returns the class of a body by its declared length in bytes, which is -1 if it is not known.
 func (a *admission) classOf(declared int) *bodyClass {
 	if 0 <= declared && declared <= smallBodyBytes {
 		return &a.small
@@ -115,7 +116,7 @@ func (s *Server) SetBulkMemory(bytes int64) {
 	fit(a.lookups, lookupsMax, 2*lookupReplyBytesMax)
 }
 
-// SetFreeMemory has the server admit only as many further connections as fit into so many bytes, until the next call.
+// SetFreeMemory limits new connections to as many as fit into the given free memory. The limit holds until the next call.
 func (s *Server) SetFreeMemory(bytes int64) {
 	s.front.LimitConnections(max(int64(s.http.GetOpenConnectionsCount())+bytes/connectionMemory, connectionsMin))
 }
@@ -136,12 +137,12 @@ func (a *admission) bulkWaiting() (requests int) {
 	return requests
 }
 
-// turn is how far a bulk request has come through admission.
+// turn records how far a bulk request has come through admission.
 type turn struct {
 	class  *bodyClass
-	slot   *room.Room    // of which it has one, until it ends; nil: none
+	slot   *room.Room    // the room in which the request holds a slot until it ends; nil: none
 	waited time.Duration // for that slot
-	begun  bool          // the service has had one of its chunks
+	begun  bool          // a chunk of the request has been passed to the service
 }
 
 // takeSlot takes a slot for a bulk request, or refuses the request.

@@ -30,7 +30,7 @@ func (x *exchange) getAudienceCount() {
 	}
 }
 
-// getAudienceSegments answers with the other segments that most of those users are in.
+// getAudienceSegments ranks the segments outside an expression by how many of the expression's users they have.
 func (x *exchange) getAudienceSegments() {
 	e, counted, ok := x.audience(true)
 	if !ok {

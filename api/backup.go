@@ -28,7 +28,7 @@ func (x *exchange) replyStream(contentType string, stream io.ReadCloser) {
 	x.ctx.SetBodyStream(&longBody{stream, x.ctx.Conn(), x.server.options.WriteTimeout, granted}, -1) // fasthttp closes it
 }
 
-// longBody gives the client its time for each piece, and not for the whole. When its grant ends, the connection
+// longBody is a streamed reply whose write timeout applies to each piece, not to the whole. When its grant ends, the connection
 // is closed before the last chunk, so that no client takes a part for the whole.
 type longBody struct {
 	io.ReadCloser

@@ -13,8 +13,8 @@ import (
 	"headcount/api/internal/problem"
 )
 
-// admitBrowser refuses what a page of another site has a browser send, reads included. To the pages of
-// [Policy.Origins] it answers by CORS. It reports whether the request goes on to its route.
+// admitBrowser refuses cross-site requests from browsers, reads included. It allows the pages of [Policy.Origins] through CORS.
+// It reports whether the request goes on to its route.
 func (x *exchange) admitBrowser(policy *Policy) bool {
 	header := &x.ctx.Request.Header
 	origin, site := header.Peek(fasthttp.HeaderOrigin), header.Peek("Sec-Fetch-Site")
@@ -22,7 +22,7 @@ func (x *exchange) admitBrowser(policy *Policy) bool {
 		return x.shareWith(origin)
 	}
 	foreign := len(origin) > 0 && !isOriginOf(string(origin), string(header.Host()))
-	if len(site) > 0 { // it is right behind a proxy that changes Host too
+	if len(site) > 0 { // Sec-Fetch-Site is correct even behind a proxy that changes Host
 		isLink := header.IsGet() && string(header.Peek("Sec-Fetch-Dest")) == "document" && x.route.role != access.Members // not to IDs
 		foreign = string(site) != "same-origin" && string(site) != "none" && !isLink
 	}

@@ -15,7 +15,7 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 	s := x.server
 	class := s.admission.classOf(x.body.Declared())
 	x.turn.class = class
-	if x.turn.slot == nil && !x.takeSlot(class.slots) { // a body that is held has its slot already
+	if x.turn.slot == nil && !x.takeSlot(class.slots) { // a body that is held in memory already has its slot
 		return
 	}
 	x.body.Again = x.text
@@ -58,7 +58,7 @@ func (x *exchange) postMany(newFramer func() decode.Framer) {
 		x.subject, x.details = strings.Join(titles, ","), append(x.details, "deleted", deleted, "absent", absent)
 		x.auditAs("remove", x.ctx.Response.StatusCode())
 	}
-	class.readers.Put(b) // only one that did not panic is used again
+	class.readers.Put(b) // a reader that has panicked is not reused
 }
 
 // WriteAll writes a chunk of a bulk request once the queue has room, unless it is too late for that.

@@ -10,8 +10,8 @@ import (
 
 // setCaching tells caches what they may do with the reply, once that is complete.
 //
-// Every reply depends on Origin, also if the request has none: another would get a refusal, or the headers of CORS.
-// Nothing may be stored of users, of the cluster, or of a problem, whose URL may name a user.
+// Every reply depends on Origin, also if the request has none: a request with another Origin would get a refusal, or the headers
+// of CORS. Nothing may be stored of users, of the cluster, or of a problem, whose URL may name a user.
 func (x *exchange) setCaching(status int) {
 	if x.mayBePlain(status) {
 		return

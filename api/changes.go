@@ -134,7 +134,7 @@ func (x *exchange) getWatches() {
 	}
 }
 
-// watches returns those that the token covers, never nil, or refuses the request.
+// watches returns the watches that the token covers, never nil, or refuses the request.
 func (x *exchange) watches() ([]feed.Watch, bool) {
 	if !x.offered(x.server.watching) {
 		return nil, false

@@ -26,7 +26,7 @@ const (
 	reasonAddress    = "must be host:port, with a port from 1 to 65535: give the node's peer address"
 )
 
-// getCluster is for people and for dashboards: how fast it is does not matter.
+// getCluster answers with the cluster's status. It serves people and dashboards, so its speed does not matter.
 func (x *exchange) getCluster() {
 	body, err := marshalStatus(x.server.reporter.Cluster(), x.who)
 	if err != nil {
@@ -44,7 +44,8 @@ func (x *exchange) postJoin() {
 	}
 }
 
-// postLeave takes any name: one that no node can have is not known, which is for the cluster to say.
+// postLeave removes a node from the cluster. It does not check the form of the node ID: the cluster refuses an ID that it does
+// not know.
 func (x *exchange) postLeave() {
 	var id string
 	if x.readFields(reasonIDKey, decode.Name("id", &id)) {
@@ -69,13 +70,13 @@ func (x *exchange) postSetting() {
 	if !x.readFields(reasonSettingKey, decode.Name("key", &key), decode.Text("value", &value, checkSettingValue)) {
 		return
 	}
-	if x.subject = key; slices.Contains(cluster.SettingKeys(), key) { // another may be a password
+	if x.subject = key; slices.Contains(cluster.SettingKeys(), key) { // an unknown key's value may be a password
 		x.subject += "=" + value
 	}
 	x.replyChanged("set", x.server.service.Set(key, value))
 }
 
-// checkSettingValue lets a list be longer than a name.
+// checkSettingValue returns why the value of a setting is refused, or "". A list may be longer than a name.
 func checkSettingValue(value []byte) (reason string) {
 	if bytes.HasPrefix(value, []byte("[")) {
 		return ""
@@ -117,7 +118,7 @@ func (x *exchange) replyChanged(status string, err error) {
 	x.reply(200, encode.Status(status))
 }
 
-// checkNodeID has the rule of a node's configuration.
+// checkNodeID returns why a node ID is refused, or "". It applies the same rule as cluster.yml.
 func checkNodeID(id []byte) (reason string) {
 	isOther := func(r rune) bool {
 		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '.' && r != '_' && r != '-'

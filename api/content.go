@@ -32,7 +32,7 @@ func (x *exchange) openBody(limit int) bool {
 
 // hold takes a slot for [body.Reader.Hold], or refuses the request.
 func (x *exchange) hold(inflate body.Inflate) bool {
-	if !x.asking && !x.takeSlot(x.server.admission.held) { // a read has a slot of its own, and must not keep writes waiting
+	if !x.asking && !x.takeSlot(x.server.admission.held) { // a read has its own slot, and must not delay writes
 		return false
 	}
 	kind, detail := x.body.Hold(inflate)

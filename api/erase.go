@@ -14,7 +14,8 @@ import (
 	"headcount/node"
 )
 
-// erasedUser is what a reply says of one. It is empty if the shard's leader does not know what has ended.
+// erasedUser is what a reply says about one erased user. It is empty if the shard's leader does not know which memberships have
+// ended.
 type erasedUser struct {
 	Memberships *int   `json:"memberships,omitempty"`
 	Excluded    string `json:"excluded,omitempty"`
@@ -43,7 +44,7 @@ func (x *exchange) deleteUser() {
 	}
 }
 
-// deleteUsers erases those of the body.
+// deleteUsers erases the users whose IDs are in the body.
 func (x *exchange) deleteUsers() {
 	ids, ok := x.readErased()
 	if !ok {
@@ -104,7 +105,7 @@ func (x *exchange) suppressUntil() (until int64, ok bool) {
 	return record.End{Lifetime: x.asked.Suppress}.At(bounds.Now), true
 }
 
-// erase has the service erase users, and answers with what body makes of them.
+// erase has the service erase users, and answers with the value that the function body builds from the results.
 func (x *exchange) erase(ids [][]byte, suppressUntil int64, body func([]erasedUser) any) {
 	erasures, reached, err := x.server.erasing.Erase(ids, suppressUntil)
 	x.setVersion(reached)
@@ -135,7 +136,7 @@ func (x *exchange) erase(ids [][]byte, suppressUntil int64, body func([]erasedUs
 
 func (x *exchange) replyErasedInPart(erased, all int, refusal fsm.Status, err error) {
 	kind, detail, retryAfter := x.server.writeProblem(refusal, err, x.who.Name)
-	if kind.Status == http.StatusServiceUnavailable { // that would promise that nobody was erased
+	if kind.Status == http.StatusServiceUnavailable { // 503 would promise that nobody was erased
 		kind = problem.Partly
 	}
 	detail = fmt.Sprintf("%d of the %d users were erased, and all may be sent again; about one of the others: %s", erased, all, detail)

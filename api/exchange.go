@@ -26,9 +26,9 @@ type exchange struct {
 	target
 	body   body.Reader
 	turn   turn
-	asking bool // it has a slot of admission.questions
+	asking bool // the request holds a slot of admission.questions
 
-	lookingUp bool // it has a slot of admission.lookups
+	lookingUp bool // the request holds a slot of admission.lookups
 	delay     replyDelay
 
 	who         *access.Token // nil: not known, or not asked for
@@ -63,7 +63,7 @@ func (s *Server) serve(ctx *fasthttp.RequestCtx) {
 	x.dispatch()
 }
 
-// dispatch runs the route, unless the request has what no route of its kind takes.
+// dispatch runs the route's handler, unless the request fails the checks that all such routes have in common.
 func (x *exchange) dispatch() {
 	if !x.admit() || !x.isPathIntact() || !x.route.body && !x.refuseBody() {
 		return
@@ -154,7 +154,7 @@ func (s *Server) finish(x *exchange, started time.Time) {
 	s.metrics.Observe(x.route.number, status, time.Since(started))
 	s.metrics.InFlight.Add(-1)
 	if cause == nil {
-		// After a panic, somebody may still hold a part of it.
+		// After a panic, another goroutine may still use a part of the exchange, so it is not reused then.
 		s.release(x)
 	}
 	if delay.isAhead != nil {

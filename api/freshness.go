@@ -13,12 +13,12 @@ import (
 const (
 	headerMinVersion = "Headcount-Min-Version"
 	headerAge        = "Headcount-Age"
-	// ageUntold is up to what age a local read has no Headcount-Age.
+	// ageUntold is the greatest age at which the reply to a local read has no Headcount-Age header.
 	ageUntold = time.Second
 )
 
-// checkAge says in the reply to a local read how old it may be, if that is much. It refuses the read if the
-// client accepts less. users are those that are read; without any, the read is of all shards.
+// checkAge sets Headcount-Age if a local read may be older than ageUntold, and refuses the read if that exceeds max_age. users
+// are the IDs that are read; without any, the read is of all shards.
 func (x *exchange) checkAge(users ...[]byte) bool {
 	if x.route.query&query.MaxAge == 0 || x.read.Linearizable {
 		return true

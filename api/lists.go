@@ -24,7 +24,7 @@ func (x *exchange) deleteSegment() {
 	x.warn(before)
 }
 
-// postReplace has another segment take the place of this one.
+// postReplace replaces the segment in the path with another segment.
 func (x *exchange) postReplace() {
 	var other string
 	title, ok := x.title(0)

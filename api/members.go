@@ -54,7 +54,7 @@ func (x *exchange) getAudienceMembers() {
 
 func (x *exchange) getSavedMembers() {
 	if a, ok := x.savedAudience(); ok {
-		x.details = append(x.details, "q", a.Expr.String()) // the name may stand for another one later
+		x.details = append(x.details, "q", a.Expr.String()) // the name may stand for another expression later
 		x.replyMembers(a.Name, a.Expr)
 	}
 }
@@ -128,7 +128,7 @@ func (b *listBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// mayList refuses a list whose parameters have given a reason, and a whole one that could break off unnoticed.
+// mayList refuses a list if reason is not "", and refuses a download that could break off without the client noticing.
 func (x *exchange) mayList(whole bool, reason string) bool {
 	if whole && !x.ctx.Request.Header.IsHTTP11() {
 		reason = reasonDownloadHTTP10
@@ -174,7 +174,8 @@ func (x *exchange) getCopy() {
 	x.reply(200, encode.JSON(reply))
 }
 
-// copyReply has no stage for refused writes: a client that waits for "copied" would wait for ever, also for those of others.
+// copyReply says how far PostgreSQL has copied some writes. It has no stage for writes that PostgreSQL has refused: a client that
+// waits for "copied" would wait for ever, even if the refused writes were another client's.
 type copyReply struct {
 	Stage       memberlists.Stage         `json:"stage"`
 	Quarantined []memberlists.Quarantined `json:"quarantined,omitempty"`

@@ -35,7 +35,7 @@ func (x *exchange) getOverlap() {
 	x.warn(x.warningOf(titles...))
 }
 
-// mayExist reports whether a segment has users, or the request cannot know that.
+// mayExist reports whether a segment has users. It also reports true if the token does not cover the title, or the count fails.
 func (x *exchange) mayExist(title []byte) bool {
 	if !x.who.Covers(title) {
 		return true

@@ -25,7 +25,7 @@ type plainExchange struct {
 
 	route  *route
 	put    fsm.Record // of a write; borrowed until Serve returns
-	token  string     // its name
+	token  string     // the name of the request's token
 	began  time.Time
 	fields []byte // further header fields of the reply
 }
@@ -36,8 +36,8 @@ func (s *Server) newPlainExchange(reply func(fastpath.Response)) fastpath.Handle
 	return x
 }
 
-// Accept implements [fastpath.Handler]. It takes a write with which nothing is wrong. Whatever else
-// there is in a body, the routes judge, and find the words for.
+// Accept implements [fastpath.Handler]. It accepts a write only if it is valid. Any other body goes to the routes, which word the
+// refusal.
 func (x *plainExchange) Accept(r fastpath.Request) bool {
 	x.began = time.Now()
 	policy := x.server.policy.Load()
@@ -107,7 +107,7 @@ func (x *plainExchange) recover() {
 	})
 }
 
-// replyWrite is told what became of a write.
+// replyWrite answers a write once its outcome is known.
 func (x *plainExchange) replyWrite(status fsm.Status, at node.ShardIndex, err error) {
 	defer x.recover()
 	x.server.written.One(status, err)

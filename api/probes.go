@@ -26,7 +26,7 @@ func (x *exchange) getReadiness() { x.replyReadiness(x.server.reporter.Ready()) 
 // getStrength says whether every shard is at full strength, so that a node may be stopped, and if not, why.
 func (x *exchange) getStrength() {
 	readiness := x.server.reporter.Ready()
-	if s := x.server.sharded; s != nil { // they include why this node is not ready, unless it is only drained
+	if s := x.server.sharded; s != nil { // the weaknesses say why this node is not ready too, unless it is only drained
 		readiness.Reasons = s.Weaknesses()
 		readiness.Ready = len(readiness.Reasons) == 0
 	}

@@ -21,7 +21,7 @@ type route struct {
 	serve   func(x *exchange)
 	body    bool         // reads a body
 	query   query.Params // the parameters it knows
-	byUser  bool         // it reads only the shards of some users, and checks the age of those itself
+	byUser  bool         // the route reads only the shards of some users, and checks their age itself
 	number  int          // in [routeTable.all]; for the metrics
 
 	role   access.Roles // a token needs one of them
@@ -119,9 +119,9 @@ func servedRoutes() []route {
 // routeTable is the routes of one server.
 type routeTable struct {
 	served []route
-	all    []route // also those that stand for requests that match none
+	all    []route // including the placeholders for requests that match no route
 
-	write, counts                         *route // those that the fast path answers too
+	write, counts                         *route // the routes that the fast path answers too
 	unknownPath, unknownMethod, malformed *route
 	nearConsole                           *route
 }
@@ -227,8 +227,7 @@ func splitPath(path []byte, parts *[routePartsMax][]byte) int {
 	}
 }
 
-// match compares the parts of a path, and takes out those that are names. An empty
-// part is no name.
+// match compares the parts of a path, and stores the names among them in params. An empty part is no name.
 func (r *route) match(parts [][]byte, params *[routeParamsMax][]byte) bool {
 	if len(parts) != len(r.parts) {
 		return false

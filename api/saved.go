@@ -149,7 +149,8 @@ func (x *exchange) savedName() (string, bool) {
 	return x.subject, true
 }
 
-// savedAudience returns the audience in the path. One with a title beyond the token is answered like none.
+// savedAudience returns the audience in the path. An audience with a title outside the token's prefix is answered as if it did
+// not exist.
 func (x *exchange) savedAudience() (*saved.Audience, bool) {
 	name, ok := x.savedName()
 	if !ok {
@@ -166,7 +167,7 @@ func (x *exchange) savedAudience() (*saved.Audience, bool) {
 	return nil, false
 }
 
-// catalog returns all saved audiences, also those beyond the token. name is the one that is needed, or "".
+// catalog returns all saved audiences, even those that the token does not cover. name is the audience that is needed, or "".
 func (x *exchange) catalog(name string) (*saved.Catalog, bool) {
 	if !x.offered(x.server.saving) {
 		return nil, false

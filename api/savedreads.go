@@ -34,7 +34,7 @@ func (x *exchange) getUserAudiences() {
 	}
 }
 
-// postUserAudiences does the same with the ID in the body, which proxies do not log.
+// postUserAudiences is getUserAudiences with the ID in the body, which proxies do not log.
 func (x *exchange) postUserAudiences() {
 	var id string
 	if x.readFields("there is an unknown key: give ID, written exactly so", decode.Name("ID", &id)) {

@@ -67,7 +67,7 @@ func largest(all []node.SegmentCount, prefix string, limit int) (found []node.Se
 	return found
 }
 
-// checkAt refuses an at that is in the past.
+// checkAt refuses the request if its parameter at is in the past.
 func (x *exchange) checkAt(advice string) bool {
 	past := x.asked.Has(query.At) && query.IsPast(x.asked.At, x.server.options.Now().Unix())
 	if past {

@@ -31,7 +31,7 @@ import (
 type Options struct {
 	BodyBytesMax     int   // a request with one record
 	BulkBodyBytesMax int   // an NDJSON or JSON array request
-	BulkMemoryBytes  int64 // for those that are read at once, again for those that are held whole, for large reads, and for lookups; 0: no limit
+	BulkMemoryBytes  int64 // for each of: bulk bodies being read, bodies held whole, large reads, lookups; 0: no limit
 	QueueBytesMax    int   // the node's write.queue_bytes_max, for which bulk requests take turns; 0: they do not
 
 	ReadTimeout  time.Duration // the header and the body, and each chunk of a bulk body
@@ -77,7 +77,7 @@ type Server struct {
 	exchanges sync.Pool // of *exchange
 
 	policy   atomic.Pointer[Policy]
-	panicked atomic.Pointer[Panic] // the latest
+	panicked atomic.Pointer[Panic] // the latest request that panicked
 	retiring atomic.Bool           // replies end their connections
 }
 
@@ -161,9 +161,9 @@ func (s *Server) RecentRejections() (read, rejected uint64, mostly string) {
 // accepting.
 func (s *Server) Serve(ln net.Listener) error { return s.front.Serve(ln) }
 
-// Retire has clients leave: /readyz says that the node is stopping, and each reply ends its
-// connection. All requests but long polls are answered as before. Call it some time before
-// [Server.Shutdown], which load balancers need to learn that they are to send requests elsewhere.
+// Retire makes clients move to other nodes: /readyz says that the node is stopping, and each reply ends its connection. All
+// requests but long polls are answered as before. Call it some time before [Server.Shutdown], which load balancers need to learn
+// that they are to send requests elsewhere.
 func (s *Server) Retire() { s.retiring.Store(true) }
 
 // Shutdown stops accepting, lets requests that are being served end, and returns when all
@@ -195,8 +195,7 @@ func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
 	}
 }
 
-// renewWriteDeadline is for what fasthttp sends under the deadline of the last reply, which may be
-// of long ago.
+// renewWriteDeadline sets a new write deadline for replies that fasthttp would send under the stale deadline of the last reply.
 func (s *Server) renewWriteDeadline(ctx *fasthttp.RequestCtx) {
 	_ = ctx.Conn().SetWriteDeadline(time.Now().Add(s.options.WriteTimeout)) // fails if it is closed, as the writing will
 }
@@ -213,7 +212,7 @@ func (s *Server) expect(ctx *fasthttp.RequestCtx) (status int) {
 	return ctx.Response.StatusCode()
 }
 
-// printfLogger takes what fasthttp has to say, mostly of clients that misbehave.
+// printfLogger receives fasthttp's log messages, which are mostly about clients that misbehave.
 type printfLogger struct{ logger *slog.Logger }
 
 // Printf ends each error at its first quotation. Even with SecureErrorLogMessage, some quote a line of the request,

@@ -55,7 +55,7 @@ type Service interface {
 // extras are the methods that a [*node.Node] has gained since [Service] was released. Each group is nil if the
 // service lacks it.
 type extras struct {
-	// Its parts may fail one by one. Any other service is as old, and as ready, as its whole.
+	// A sharded service has parts that fail separately. Any other service has one age and one readiness.
 	sharded interface {
 		UserAge(id []byte) time.Duration
 		Weaknesses() []string
@@ -125,7 +125,7 @@ type extras struct {
 	throttling interface {
 		Throttle(version []node.ShardIndex, additions int) (isAhead func() bool)
 	}
-	// It takes [fsm.OpPutRounded]. Any other service gets exact expiries.
+	// A rounder accepts [fsm.OpPutRounded]. Any other service gets exact expiries.
 	rounder  interface{ BucketSeconds() int64 }
 	stepping interface{ ExpiryStep() record.Step }
 }
@@ -157,7 +157,7 @@ func extrasOf(service Service) (e extras) {
 
 func offer[T any](service Service, methods *T) { *methods, _ = service.(T) }
 
-// offered refuses the request if the service lacks a group of its extras.
+// offered refuses the request if methods, a group of the service's extras, is nil.
 func (x *exchange) offered(methods any) bool {
 	if methods == nil {
 		x.problem(problem.NotFound, "the service behind this server does not offer the path: ask a Headcount node")

@@ -12,11 +12,11 @@ import (
 // A write must take effect soon or never, because its client repeats it elsewhere and goes on. So it is checked right
 // before the node gets it. docs/ORDER.md adds up the bound.
 
-// leftAfter is the age from which a request ends if its client has closed the connection. A younger one does not,
-// because a client may close only its sending half, and wait for the reply.
+// leftAfter is the age from which a request ends if its client has closed the connection. A younger request does not, because a
+// client may close only its sending half, and wait for the reply.
 const leftAfter = 5 * time.Second
 
-// headerLateMax tells the sender of a bulk request the bound, in seconds.
+// headerLateMax tells the sender of a bulk request how late its writes may still take effect, in seconds.
 const headerLateMax = "Headcount-Late-Max"
 
 var errLeft = &node.NotApplied{Reason: "the client has closed the connection: keep both directions open until the reply"}
@@ -45,7 +45,7 @@ func (x *exchange) isTimely() bool {
 	return err == nil
 }
 
-// tellLateMax adds to the node's bound what a request may wait here: until it is that old, and as long again for its turn.
+// tellLateMax sets [headerLateMax] to the node's bound plus what a request may wait in this server: leftAfter and waitMax.
 func (x *exchange) tellLateMax() {
 	if x.server.timely == nil {
 		return

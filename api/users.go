@@ -87,8 +87,8 @@ func (x *exchange) firstByte() (byte, error) {
 
 // postOne puts one membership. It is the hot path: it allocates nothing.
 //
-// An object with a list of segments is a bulk request, and has the limits of one. So it has to show that within the
-// limit of the others.
+// An object with a list of segments is a bulk request, and has the larger limits of bulk requests. Its list must begin within the
+// limit for a single record.
 func (x *exchange) postOne() {
 	limit := x.server.options.BodyBytesMax
 	var err error

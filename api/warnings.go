@@ -17,7 +17,7 @@ const headerWarning = "Headcount-Warning"
 // or is really a saved audience, excludes nobody.
 type warning struct {
 	text string // "": there is none
-	// inBody is false while it says only that segments are empty, which is usual, and which most replies show anyway.
+	// inBody is false if the warning says only that segments are empty. That is usual, and most replies show it anyway.
 	inBody bool
 }
 
@@ -72,7 +72,7 @@ func (x *exchange) isSavedName(title string) bool {
 	return a != nil && a.Within(x.who.Prefix)
 }
 
-// stressed is for a reply that does not show which segments are empty.
+// stressed returns the warning with inBody set, for a reply that does not show which segments are empty.
 func (w warning) stressed() warning { return warning{w.text, true} }
 
 // warn adds a warning to a reply that has succeeded, and is a JSON object or a stream.

@@ -14,8 +14,8 @@ import (
 
 const timeInName = "20060102T150405Z.backup"
 
-// Dir is the backups of one cluster in a directory. It never touches those of another, so that a new and empty
-// cluster cannot push out what it is to be restored from.
+// Dir is the backups of one cluster in a directory. It never touches another cluster's backups, so that a new, empty cluster
+// cannot delete the backup that it is to be restored from.
 type Dir struct {
 	Path        string
 	Incarnation string
@@ -30,10 +30,10 @@ type File struct {
 // Prefix returns what the names of the cluster's backups begin with.
 func (d Dir) Prefix() string { return fmt.Sprintf("headcount-%.8s-", d.Incarnation) }
 
-// Name returns that of the backup of an instant. Names sort by their instants.
+// Name returns the file name of a backup that is taken at an instant. Names sort by their instants.
 func (d Dir) Name(at time.Time) string { return d.Prefix() + at.UTC().Format(timeInName) }
 
-// TimeOf returns the instant in a name, if it is that of one of the cluster's backups.
+// TimeOf returns the instant in a file name, and whether the name belongs to a backup of this cluster.
 func (d Dir) TimeOf(name string) (at time.Time, ours bool) {
 	rest, ours := strings.CutPrefix(name, d.Prefix())
 	at, err := time.Parse(timeInName, rest)
@@ -47,7 +47,7 @@ func (d Dir) List() []File {
 }
 
 func (d Dir) list() (whole []File, unfinished []string) {
-	entries, _ := os.ReadDir(d.Path) // Add tells what is wrong with it
+	entries, _ := os.ReadDir(d.Path) // Add reports what is wrong with the directory
 	for _, entry := range entries {
 		path := filepath.Join(d.Path, entry.Name())
 		if at, ours := d.TimeOf(entry.Name()); ours {
@@ -59,7 +59,7 @@ func (d Dir) list() (whole []File, unfinished []string) {
 	return whole, unfinished
 }
 
-// Add writes a backup, and then removes the oldest until so many are left.
+// Add writes a backup, and then removes the oldest backups until keep are left.
 func (d Dir) Add(at time.Time, keep int, write func(io.Writer) error) error {
 	if err := os.MkdirAll(d.Path, 0o700); err != nil {
 		return err

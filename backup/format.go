@@ -1,4 +1,5 @@
-// Package backup is the file that a cluster is restored from, and the directory that keeps such files.
+// Package backup writes and reads the files from which a cluster is restored: see [Write] and [NewReader]. A [Dir] keeps the
+// latest backups in a directory.
 //
 // A backup is one zstd frame with a checksum. It holds
 //
@@ -30,9 +31,9 @@ const (
 	windowBytes    = 128 << 10 // hashes do not repeat, so a larger one finds little more
 )
 
-// Header is what a backup says of itself.
+// Header describes a backup.
 type Header struct {
-	Cluster  string         `json:"cluster"` // its name
+	Cluster  string         `json:"cluster"` // the cluster's name
 	At       time.Time      `json:"at"`
 	Document *cluster.State `json:"document"`
 	// Diverged has a bit for each shard that was recovered from a replica with writes which its cluster had lost.
@@ -87,7 +88,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	return r, damaged(err)
 }
 
-// Shard has the snapshot of the next shard read, to its end.
+// Shard calls read with the snapshot of the next shard. read must consume it to its end.
 func (r *Reader) Shard(read func(io.ReadCloser) error) error {
 	return damaged(read(io.NopCloser(httputil.NewChunkedReader(r.content))))
 }

@@ -63,7 +63,7 @@ func storeBackup(ctx context.Context, to string, write func(io.Writer) error) er
 	return durable.Replace(to, 0o600, write)
 }
 
-// downloadBackup compares the checksum on the way.
+// downloadBackup copies a backup from the cluster to a writer, and verifies its checksum on the way.
 func downloadBackup(ctx context.Context, headcount *client.Client, local bool, to io.Writer) error {
 	stream, err := headcount.Backup(ctx, freshness(local)...)
 	if p, ok := errors.AsType[*client.Problem](err); ok && legacy.ProblemCode(p.Code, p.Detail) == errcode.NoLinearizableRead {
@@ -80,7 +80,7 @@ func downloadBackup(ctx context.Context, headcount *client.Client, local bool, t
 	return r.End()
 }
 
-// readBackup opens a backup for a call, and says which it is.
+// readBackup opens a backup, prints which backup it is, and calls use with its reader.
 func readBackup(ctx context.Context, path string, out io.Writer, use func(*backup.Reader) error) error {
 	file, err := openInput(ctx, path)
 	if err != nil {
@@ -117,7 +117,7 @@ func openInput(ctx context.Context, path string) (io.ReadCloser, error) {
 	return os.Open(path)
 }
 
-// watchedInput keeps a backup that could not be read from being called damaged.
+// watchedInput remembers the error of its input, so that a backup that could not be read is not reported as damaged.
 type watchedInput struct {
 	from    io.Reader
 	failure error

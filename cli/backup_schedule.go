@@ -27,8 +27,8 @@ const (
 	backupGraceMax = time.Hour
 )
 
-// scheduledBackups writes the backups of cluster.yml. That is up to the first node that is ready, and not to a
-// leader, so that they lie on one host as a rule. If nodes disagree about who that is, there is one too many.
+// scheduledBackups writes the backups that cluster.yml schedules. The first ready node writes them, not a leader, so that they
+// usually stay on one host. If nodes disagree about which node that is, an extra backup is written.
 type scheduledBackups struct {
 	current atomic.Pointer[backupState]
 
@@ -48,7 +48,7 @@ type backupState struct {
 
 func (s *scheduledBackups) state() backupState { return *cmp.Or(s.current.Load(), new(backupState)) }
 
-// change is for the goroutine of run alone.
+// change updates the state. Only the goroutine of run may call it.
 func (s *scheduledBackups) change(do func(*backupState)) {
 	state := s.state()
 	do(&state)

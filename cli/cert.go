@@ -99,7 +99,7 @@ func formerHosts(dir secure.Dir, id string) []string {
 	return hostsIn(usual.Node(id))
 }
 
-// hostsIn returns those of a certificate, if there is one that can be read.
+// hostsIn returns the DNS names and IP addresses of a certificate, or nil if it cannot be read.
 func hostsIn(files secure.Pair) []string {
 	old, err := files.Load()
 	if err != nil {
@@ -131,7 +131,7 @@ func hostsOf(path, id string, given []string) ([]string, error) {
 	return hosts, nil
 }
 
-// withLoopback checks the hosts that were given for a certificate, and adds those of loopback.
+// withLoopback checks the hosts that were given for a certificate, and adds the loopback hosts.
 func withLoopback(given []string) ([]string, error) {
 	for _, host := range given {
 		if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {

@@ -100,7 +100,7 @@ func headcount() *cobra.Command {
 	return root
 }
 
-// parent returns a command that only has others.
+// parent returns a command that only groups subcommands.
 func parent(use, short string, commands ...*cobra.Command) *cobra.Command {
 	c := &cobra.Command{Use: use, Short: short, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
 	for _, command := range commands {
@@ -112,8 +112,7 @@ func parent(use, short string, commands ...*cobra.Command) *cobra.Command {
 	return c
 }
 
-// asInUse checks the arguments against those that the command's line of use names. Optional ones are
-// in brackets.
+// asInUse checks a command's arguments against its usage line, in which optional arguments are in brackets.
 func asInUse(c *cobra.Command, args []string) error {
 	names := strings.Fields(c.Use)[1:]
 	switch {
@@ -150,7 +149,7 @@ func twoDashes(root *cobra.Command, args []string) []string {
 	return args
 }
 
-// complain writes an error in one line, whatever it is made of.
+// complain writes an error as one line, even if its text has several.
 func complain(w io.Writer, command string, err error) {
 	fmt.Fprintf(w, "%s: %s\n", command, oneLine(err))
 }
@@ -159,7 +158,7 @@ func oneLine(err error) string {
 	return strings.NewReplacer("\n\n", "; ", "\n\t", " ", "\n", "; ").Replace(strings.TrimSpace(err.Error()))
 }
 
-// usageError is a wrong call.
+// usageError is an error in the command line.
 type usageError struct{ text string }
 
 func (e *usageError) Error() string { return e.text }

@@ -120,7 +120,7 @@ type devCluster struct {
 	port     int
 	dir      string
 	postgres string            // URL, "" for none
-	as       tools.Credentials // of a secure one
+	as       tools.Credentials // of a cluster with TLS and tokens
 	out      *lineWriter
 }
 
@@ -274,7 +274,7 @@ func (d *devCluster) awaitReady(ctx context.Context) bool {
 		defer node.Close()
 		for {
 			err := node.Ready(ctx)
-			if err == nil || node.FullStrength(ctx) == nil { // a drained node passes only the latter
+			if err == nil || node.FullStrength(ctx) == nil { // a drained node passes only FullStrength
 				break
 			}
 			if why := err.Error(); time.Now().After(late) && why != told {

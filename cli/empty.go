@@ -69,7 +69,7 @@ func hasHistory(ctx context.Context, headcount *client.Client, title string) boo
 	return slices.ContainsFunc(history.Points, func(p client.Point) bool { return p.UsersCount > 0 })
 }
 
-// hasMembers is false also if the token lacks the role read.
+// hasMembers reports whether a segment has members. It reports false if the token lacks the role read.
 func hasMembers(ctx context.Context, headcount *client.Client, title string) bool {
 	first, _ := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable()) // unlike Count, it does not warn
 	return len(first) > 0 && first[0].Title == title
@@ -101,7 +101,7 @@ func isTerminal(stream any) bool {
 	return ok && term.IsTerminal(int(file.Fd()))
 }
 
-// confirmed asks a question, and reports whether the answer is yes. An interruption is none.
+// confirmed asks a question, and reports whether the answer is yes. An interruption counts as no.
 func confirmed(c *cobra.Command, question string) bool {
 	c.PrintErr(question + " [y/N] ")
 	answer := make(chan string, 1)

@@ -19,14 +19,14 @@ const (
 	authorityNoticeMax = 180 * 24 * time.Hour
 )
 
-// certificate is one that a node's ports depend on.
+// certificate is a certificate that a node's ports depend on.
 type certificate struct {
 	*x509.Certificate
-	use       string // the node's own certificate that it is, or stands above
+	use       string // names the node's own certificate in this chain
 	authority bool
 }
 
-// certificatesOf returns those of a chain, which begins with the node's own.
+// certificatesOf returns the certificates of a chain, which begins with the node's own certificate.
 func certificatesOf(use string, chain []*x509.Certificate) (all []certificate) {
 	for i, c := range chain {
 		all = append(all, certificate{c, use, i > 0})

@@ -101,7 +101,7 @@ func export(ctx context.Context, o tools.AudienceExportOptions) error {
 	return tools.ExportAudience(ctx, o)
 }
 
-// savedExpression never returns an empty expression, which would export everybody.
+// savedExpression returns the expression of a saved audience. It never returns an empty expression, which would export everybody.
 func savedExpression(ctx context.Context, o tools.AudienceExportOptions, name string) (string, error) {
 	headcount, err := o.As.Dial(o.URL, client.Options{})
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 	"headcount/tools"
 )
 
-// fileFlags are those of import that say how a file is read. The zero value leaves all to the file.
+// fileFlags are the flags of import that say how a file is read. With the zero value, everything is detected from the file.
 type fileFlags struct {
 	columns, header, delimiter    string
 	segment, expiresIn, dateOrder string

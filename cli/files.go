@@ -24,13 +24,13 @@ import (
 // editors, symbolic links and mounted secrets.
 const filesEvery = time.Second
 
-// files are cluster.yml and those that it names, as a running node follows them.
+// files are cluster.yml and the files that it names. A running node watches them for changes.
 type files struct {
 	path    string
 	self    config.Node
 	first   *config.Config // that the node has started with
 	current atomic.Pointer[inForce]
-	loaded  digest // of the files before they were last read; belongs to who calls reload
+	loaded  digest // of the files before they were last read; belongs to the caller of reload
 }
 
 type digest [sha256.Size]byte
@@ -40,7 +40,7 @@ type inForce struct {
 	locks
 	config   *config.Config
 	webhooks []config.Webhook // with their secrets
-	failure  error            // why it is not all that they say
+	failure  error            // why some of what the files say is not in force
 
 	needsRestart bool // config has changes that a running node does not follow
 }
@@ -176,7 +176,7 @@ func (f *files) notices() node.Notices {
 	return n
 }
 
-// fixedPart returns a configuration without what a running node follows.
+// fixedPart returns a configuration without the settings that a running node reloads.
 func fixedPart(c config.Config, id string) config.Config {
 	self, _ := c.Node(id)
 	c.Nodes, c.Retired, c.Security, c.Backup = []config.Node{self}, nil, config.Security{}, config.Backup{}

@@ -44,7 +44,7 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	}
 }
 
-// feedFindings are those of the feed of changes and its webhooks.
+// feedFindings returns the findings about the feed of changes and its webhooks.
 func (r reporter) feedFindings() (found []finding.Finding) {
 	switch {
 	case r.sink != nil:

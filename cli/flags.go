@@ -87,7 +87,8 @@ func emptyFlags(c *cobra.Command) (names []string) {
 	return names
 }
 
-// refuseEmptyFlags is for the commands whose effect without such a flag could not be undone.
+// refuseEmptyFlags fails if a flag was given an empty value. It is for commands whose effect without that flag could not be
+// undone.
 func refuseEmptyFlags(c *cobra.Command) error {
 	if names := emptyFlags(c); len(names) > 0 {
 		return wrongUsage("--%s is empty, so nothing was changed: give it a value, or leave it out", names[0])

@@ -15,7 +15,7 @@ import (
 	"headcount/tools"
 )
 
-// importFlags are those of import that the source of the memberships needs.
+// importFlags are the flags of import that select and describe the source of the memberships.
 type importFlags struct {
 	from, dsn, query string
 

@@ -28,7 +28,7 @@ type processMemory struct {
 	root       fs.FS
 	configured int64                   // write.memory_bytes_max
 	budgetOf   func(limit int64) int64 // for the memberships, with the shards of the file
-	limitsHeap bool                    // GOMEMLIMIT does not
+	limitsHeap bool                    // false if GOMEMLIMIT sets the heap's limit
 	latest     atomic.Pointer[limits.Memory]
 }
 
@@ -41,10 +41,10 @@ func limitMemory(o *node.Options, root fs.FS, configured int64) *processMemory {
 	return m
 }
 
-// limit returns the one in force, 0 if there is none.
+// limit returns the memory limit in force, or 0 if there is none.
 func (m *processMemory) limit() int64 { return m.latest.Load().InForce() }
 
-// read reads the limits anew, and reports whether the one in force has changed.
+// read reads the limits anew, and reports whether the limit in force has changed.
 func (m *processMemory) read() (changed bool) {
 	now := limits.ReadMemory(m.root, m.configured)
 	if m.latest.Swap(&now).InForce() == now.InForce() {

@@ -29,7 +29,7 @@ func checkPostgres(url string) error {
 	return err
 }
 
-// connectionBudget follows the lower of postgres.connections_max and the URL's pool_max_conns.
+// connectionBudget returns a budget of postgres.connections_max or the URL's pool_max_conns, whichever is lower.
 func connectionBudget(c config.Postgres, logger *slog.Logger) *pgurl.Budget {
 	inURL, given := pgurl.PoolMaxConns(c.URL)
 	if !given {

@@ -134,7 +134,8 @@ func offlineCommand(use, short string, run func(context.Context, offlineNode, []
 	return c
 }
 
-// restore is rebuild for a node without data, which does not start after a failure: it would create an empty cluster.
+// restore is rebuild for a node without data. It first marks the data directory, so that after a failure the node does not start
+// and create an empty cluster.
 func (n offlineNode) restore(next string, write func() error) error {
 	return n.rebuild(next, func() error {
 		if err := node.BeginShare(n.options); err != nil {
@@ -144,7 +145,8 @@ func (n offlineNode) restore(next string, write func() error) error {
 	})
 }
 
-// rebuild has write give the node the data directory of a new cluster of one. next is what is to be done once that runs.
+// rebuild calls write, which gives the node the data directory of a new one-node cluster. next tells the operator what to do once
+// that cluster runs.
 func (n offlineNode) rebuild(next string, write func() error) error {
 	if err := checkStopped(n.file.Nodes); err != nil {
 		return err

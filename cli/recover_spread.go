@@ -10,8 +10,8 @@ import (
 	"headcount/node"
 )
 
-// restoreShare is restore --spread. Other nodes may be running: those that have their shares wait for this one, and a
-// cluster that works refuses it.
+// restoreShare is restore --spread. Other nodes may be running: those that have restored their shards wait for this node, and a
+// working cluster refuses it.
 func (n offlineNode) restoreShare(ctx context.Context, path string) error {
 	if err := node.BeginShare(n.options); err != nil {
 		return err

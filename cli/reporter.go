@@ -34,7 +34,7 @@ type postgresStatus struct {
 	*pgsink.Status
 }
 
-// notices is [node.Options.Notices], so it does without the node.
+// notices is [node.Options.Notices]. The node calls it while it opens, so it must work without the node.
 func (r reporter) notices() node.Notices {
 	n := r.files.notices()
 	n.Backup = r.backups.state().last
@@ -91,7 +91,7 @@ func (r reporter) WriteMetrics(w io.Writer) {
 	}
 }
 
-// A few bad records are normal. A finding takes so many, and one in so many of all.
+// A few bad records are normal. A finding needs at least rejectedMin rejections, and one in rejectedOneIn of all records.
 const rejectedMin, rejectedOneIn = 10, 20
 
 func (r reporter) rejections() []finding.Finding {

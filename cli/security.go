@@ -24,7 +24,7 @@ type encryption struct {
 	tls     secure.Settings
 	gossip  cluster.Encryption
 	inUse   []certificate
-	expires time.Time // the first of them; zero: there is none
+	expires time.Time // when the first certificate expires; zero: there is none
 }
 
 func loadEncryption(c *config.Config, id string) (e encryption, err error) {
@@ -78,19 +78,19 @@ func securityFiles(c *config.Config, id string) []string {
 	return paths
 }
 
-// locks are what guards a node at one moment.
+// locks are the tokens, certificates and keys that protect a node at one moment.
 type locks struct {
 	encryption
 	policy       api.Policy
 	tokensDigest string
 }
 
-// load takes what the files say. Tokens and encryption each stay as they are if their files are wrong: a bad
-// certificate must not keep a token from being revoked. No lock is opened, since a file that was cut short
+// load reads the tokens, certificates and keys. Tokens and encryption each stay as they are if their files are wrong: a bad
+// certificate must not keep a token from being revoked. It never stops requiring tokens or TLS, since a file that was cut short
 // or replaced by mistake would ask for just that.
 func (l *locks) load(c *config.Config, id string) error {
 	l.policy.Origins, l.policy.OpenMetrics = c.HTTP.Origins, c.Security.Metrics == "open"
-	l.policy.MemberLists = c.HTTP.MemberLists && !c.Security.HasTokens() // also if those cannot be read
+	l.policy.MemberLists = c.HTTP.MemberLists && !c.Security.HasTokens() // even if the tokens cannot be read
 	tokens, tokensErr := c.Security.LoadTokens()
 	if tokensErr == nil && (c.Security.HasTokens() || l.policy.Tokens != nil) {
 		l.policy.Tokens = access.NewTokens(tokens...)
@@ -112,7 +112,7 @@ func (l *locks) load(c *config.Config, id string) error {
 	return errors.Join(tokensErr, err)
 }
 
-// digestOfTokens leaves out the tokens' names, which only the log shows.
+// digestOfTokens returns a digest of the tokens without their names, which only the log shows.
 func digestOfTokens(tokens access.Tokens) string {
 	if tokens == nil {
 		return "anybody"
@@ -127,7 +127,7 @@ func digestOfTokens(tokens access.Tokens) string {
 
 func (l *locks) any() bool { return l.policy.Tokens != nil || !l.expires.IsZero() }
 
-// findings say which doors of a node are open to other machines, and what expires.
+// findings reports which ports of a node are open to other machines without protection, and which certificates expire soon.
 func (l *locks) findings(self config.Node) (all []finding.Finding) {
 	var lacks []string
 	if !l.tls.PeersRequire && !(isLoopback(self.Bind(self.Peer)) && isLoopback(self.Bind(self.Gossip))) {

@@ -44,7 +44,7 @@ func setCommand() (c *cobra.Command) {
 
 const protectedKey = "write.protected_segments"
 
-// setProtected changes that setting, and warns of what a typing error would do.
+// setProtected changes write.protected_segments, and warns of what a typing error would do.
 func setProtected(c *cobra.Command, headcount *client.Client, value string) error {
 	ctx := c.Context()
 	status, _ := headcount.Cluster(ctx) // a warning must not make the command fail
@@ -63,7 +63,7 @@ func setProtected(c *cobra.Command, headcount *client.Client, value string) erro
 	return nil
 }
 
-// protectedIn returns the titles in a value of that setting, or none if it is invalid.
+// protectedIn returns the titles in a value of write.protected_segments, or none if it is invalid.
 func protectedIn(value string) []string {
 	c, err := config.DefaultWith(protectedKey, value)
 	if err != nil {
@@ -72,7 +72,7 @@ func protectedIn(value string) []string {
 	return c.Write.ProtectedSegments.All()
 }
 
-// fileSettings returns what is replicated of the file of a node that copies to PostgreSQL, or does not.
+// fileSettings returns the replicated settings of a node's cluster.yml. copies says whether the node copies to PostgreSQL.
 func fileSettings(c *config.Config, copies bool) cluster.Settings {
 	s, _ := cluster.SettingsOf(*c)
 	if !copies {

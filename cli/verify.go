@@ -44,7 +44,7 @@ func verifyCommand() *cobra.Command {
 	return c
 }
 
-// undecided is why a question has got no answer.
+// undecided is the error of a verify that could not compare.
 type undecided struct{ error }
 
 func (e *undecided) Unwrap() error { return e.error }

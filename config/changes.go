@@ -30,13 +30,13 @@ type Webhook struct {
 	Name       string   // its position is stored under it
 	URL        string   // may hold a password or a token: never log it
 	Secrets    [][]byte // decoded; each gives a signature. Never log them
-	SecretFile string   // has them instead, see [Changes.LoadWebhooks]
+	SecretFile string   // holds the secrets instead, see [Changes.LoadWebhooks]
 	Segments   []string // none: all that are watched
 	Timeout    time.Duration
 	BatchMax   int // events in a request
 
 	Headers     map[string]string // of every request. Never log their values
-	HeadersFile string            // has them instead, see [Changes.LoadWebhooks]
+	HeadersFile string            // holds the headers instead, see [Changes.LoadWebhooks]
 }
 
 // LoadWebhooks returns the webhooks with the secrets and headers from their files.
@@ -151,5 +151,5 @@ func parseTitles(titles []string) ([]string, error) {
 
 var secretText = regexp.MustCompile(`(://|whsec_)[^\s"]+`)
 
-// withoutSecrets is for messages that repeat what stands in the wrong place, since they reach logs and findings.
+// withoutSecrets hides the secrets in a message that quotes a misplaced value, since messages reach logs and findings.
 func withoutSecrets(message string) string { return secretText.ReplaceAllString(message, "${1}...") }

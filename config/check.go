@@ -36,7 +36,7 @@ func checkZone(s string) error {
 	return checkName(s)
 }
 
-// checkNodeID also keeps out the two names that lead out of a directory.
+// checkNodeID checks the form of a node ID. It also refuses "." and "..", which lead out of a directory.
 func checkNodeID(s string) error {
 	if s == "." || s == ".." {
 		return fmt.Errorf("is %q, which is no name for a data directory: write one such as n1", s)
@@ -44,7 +44,7 @@ func checkNodeID(s string) error {
 	return checkName(s)
 }
 
-// checkAddress wants host:port that others can dial.
+// checkAddress requires a host:port that other nodes can dial.
 func checkAddress(s string) error {
 	host, port, err := net.SplitHostPort(s)
 	if err != nil {

@@ -112,8 +112,8 @@ type Postgres struct {
 	ConnectionsMax int           // of a node, for all purposes
 	OutboxBytesMax int64         // per shard, replicated setting: a fuller outbox answers writes with 503
 	WindowBytesMax int64         // per shard, replicated setting: of what PostgreSQL has and is kept, should it be set back
-	WindowMax      time.Duration // replicated setting: the same by age
-	// OutboxMemoryBytes is what memory keeps of both, per shard; the rest is on disk. The more it
+	WindowMax      time.Duration // replicated setting: bounds the same window by age
+	// OutboxMemoryBytes is how much of the outbox and of that window stays in memory, per shard; the rest is on disk. The more it
 	// is, the more there is to do at each garbage collection.
 	OutboxMemoryBytes int64
 

@@ -5,7 +5,7 @@ import (
 	"net"
 )
 
-// distinct wants what two nodes, or two listeners of one, cannot share.
+// distinct refuses an ID, an address or a data directory that is used twice.
 func (r *reader) distinct(nodes []Node) {
 	ids := taken{r: r, advice: "give each node an ID of its own"}
 	listeners := taken{r: r, advice: "give each listener its own port"}

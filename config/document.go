@@ -71,8 +71,8 @@ func (r *reader) plain(node *yaml.Node) bool {
 
 var yamlLine = regexp.MustCompile(`^line (\d+): `)
 
-// syntax refuses what the YAML parser refused, in its words. It names no line
-// for some problems, all of them with what starts in the first.
+// syntax refuses what the YAML parser refused, in its words. For some problems the parser names no line; these all start in the
+// first line.
 func (r *reader) syntax(err error) {
 	line, what := 1, strings.TrimPrefix(err.Error(), "yaml: ")
 	if found := yamlLine.FindStringSubmatch(what); found != nil {

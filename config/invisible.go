@@ -39,8 +39,8 @@ func explained[T any](name string, data []byte, parse func(string, []byte) (T, [
 	return parsed, nil
 }
 
-// explainInvisible adds to the problems of a file the first such character that has a part in them. It reads the file
-// again as it looks, so that those in comments and in sound values are not blamed.
+// explainInvisible adds to a file's problems the first invisible character that causes one of them. It parses the file again as
+// it looks on the screen, so that such characters in comments and in valid values are not blamed.
 func explainInvisible[T any](name string, data []byte, problems []*Problem, parse func(string, []byte) (T, []*Problem)) []*Problem {
 	if len(data) > fileBytesMax || !utf8.Valid(data) {
 		return problems

@@ -52,8 +52,8 @@ func volume(key string, n int) operand {
 	return operand{key, int64(n), formatBytes(int64(n))}
 }
 
-// ordered wants low <= high. The problem stands at the low key if that was
-// given, for then it is the likelier slip, and else at the high one.
+// ordered requires low <= high. The problem stands at the low key if that was given, for then it is the likelier slip, and else
+// at the high one.
 func (r *reader) ordered(low, high operand) {
 	if low.value <= high.value || r.refused[low.key] || r.refused[high.key] {
 		return

@@ -17,20 +17,20 @@ type Security struct {
 	Certs      string // directory
 	PeerTLS    Mode   // off, accept, dial or require; of gossip's encryption too
 	Tokens     []access.Token
-	TokensFile string // has more of them
+	TokensFile string // a file with further tokens
 	Metrics    string // token or open
 }
 
-// Mode is how far a port has gone over to TLS. Each includes those before it.
+// Mode is how far a port has gone over to TLS. Each mode includes the modes before it.
 type Mode int
 
 // The modes.
 const (
 	Off     Mode = iota
 	Accept       // TLS beside plain text
-	Dial         // others with TLS
+	Dial         // other nodes are dialled with TLS
 	Require      // plain text is refused
-	Mutual       // and so are clients without a certificate
+	Mutual       // clients without a certificate are refused too
 )
 
 var modeNames = []string{"off", "accept", "dial", "require", "mutual"}
@@ -47,10 +47,10 @@ func mode(name string, target *Mode, allowed ...string) key {
 	})
 }
 
-// HasTokens reports whether clients need one. With a file they do even if it is empty.
+// HasTokens reports whether clients need a token. If there is a tokens file they do, even if it is empty.
 func (s Security) HasTokens() bool { return len(s.Tokens) > 0 || s.TokensFile != "" }
 
-// LoadTokens returns the tokens of both places.
+// LoadTokens returns the tokens of cluster.yml and of the tokens file.
 func (s Security) LoadTokens() ([]access.Token, error) {
 	if s.TokensFile == "" {
 		return s.Tokens, nil

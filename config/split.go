@@ -44,7 +44,7 @@ func parseSplitAt(node *yaml.Node) (at SplitAt, _ error) {
 	return at, nil
 }
 
-// String writes it as the file takes it.
+// String formats the setting as cluster.yml takes it.
 func (at SplitAt) String() string {
 	if at.Auto {
 		return "auto"

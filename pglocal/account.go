@@ -18,8 +18,8 @@ type account struct {
 	self     bool // the user we are already
 }
 
-// chooseAccount: ourselves, unless we are root. Root hands over to the owner of
-// the data if there is any, so that a directory made without root keeps working.
+// chooseAccount returns the current user, unless that is root. Root hands over to the owner of the data if there is any, so that
+// a directory made without root keeps working.
 func chooseAccount(data string) (account, error) {
 	if os.Geteuid() != 0 {
 		return account{self: true}, nil

@@ -99,7 +99,7 @@ func findHome(dir, binDir string, a account, logger *slog.Logger) (h home, fresh
 	return elsewhere, fresh, nil
 }
 
-// basesElsewhere: what was meant to be temporary stays temporary.
+// basesElsewhere returns the directories in which a home may be made in place of dir. A temporary dir gets a temporary home.
 func basesElsewhere(dir string) []string {
 	if relative, err := filepath.Rel(os.TempDir(), dir); err == nil && filepath.IsLocal(relative) {
 		return []string{os.TempDir()}
@@ -129,7 +129,7 @@ func nameOf(dir string) string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// tie writes the same token to both, and reports whether they differed before.
+// tie writes the same token to both homes, and reports whether they differed before.
 func tie(asked, elsewhere home) (differed bool, err error) {
 	token, err := os.ReadFile(asked.token())
 	if errors.Is(err, fs.ErrNotExist) {

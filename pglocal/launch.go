@@ -21,7 +21,7 @@ const (
 
 var (
 	errPortTaken = errors.New("the port is taken")
-	// errDying: the backends of a killed postmaster have not all noticed yet.
+	// errDying says that some backends of a killed postmaster are still running.
 	errDying = errors.New("the previous PostgreSQL is still dying")
 )
 
@@ -91,9 +91,8 @@ func launch(ctx context.Context, h home, binDir string, a account, o Options) (*
 	return nil, err
 }
 
-// settings: nothing but loopback, everything durable, and memory for several million
-// memberships, taken as it is touched. They are on the command line so that a new
-// version of this program brings its own.
+// settings returns the server's settings: nothing but loopback, everything durable, and memory for several million memberships,
+// taken as it is touched. They are on the command line so that a new version of this program brings its own.
 func settings(h home, o Options) []string {
 	args := []string{"-D", h.data()}
 	for _, setting := range []string{

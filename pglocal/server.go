@@ -89,7 +89,7 @@ func start(ctx context.Context, dir string, o Options) (*Server, error) {
 	return s, nil
 }
 
-// run does what needs the lock.
+// run does the part of Start that needs the directory's lock.
 func (s *Server) run(ctx context.Context, h, asked home, fresh bool, a account, o Options) error {
 	if err := stopLeftBehind(ctx, h.data(), s.logger); err != nil {
 		return err

@@ -12,8 +12,8 @@ import (
 // handshakeRecord is the first byte of TLS, and of neither HTTP nor the peer protocol.
 const handshakeRecord = 0x16
 
-// conn is a connection that speaks TLS or plain text. One that was accepted finds out which at its first Read,
-// under that call's deadline.
+// conn is a connection that speaks TLS or plain text. An accepted connection finds out which at its first Read, under that call's
+// deadline.
 //
 // Close closes the socket and sends no alert, for which it might have to wait. Both protocols tell by
 // themselves where a message ends.
@@ -21,7 +21,7 @@ type conn struct {
 	net.Conn
 
 	config *tls.Config
-	judge  func(handshake error) error // of an accepted one, once it is known what it speaks; may be nil
+	judge  func(handshake error) error // called for an accepted connection once its protocol is known; may be nil
 	closed func()                      // may be nil
 	wire   io.ReadWriter               // see [conn.Intercept]; nil: Conn
 
@@ -94,7 +94,7 @@ func (c *conn) below() io.ReadWriter {
 	return c.Conn
 }
 
-// TLS returns nil for plain text, and the settings with which it was accepted.
+// TLS returns the TLS connection, which is nil for plain text, and the settings with which the connection was accepted.
 func (c *conn) TLS() (*tls.Conn, *tls.Config) { return c.tls.Load(), c.config }
 
 // socket is the bytes of a conn as they travel, from the first on.

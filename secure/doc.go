@@ -1,5 +1,5 @@
-// Package secure is TLS for a node's ports, and the files that it needs. All cryptography is the standard
-// library's.
+// Package secure provides TLS for a node's ports ([Ports]), and issues and loads the certificates and keys ([Dir]). All
+// cryptography is the standard library's.
 //
 // # Files
 //

@@ -21,7 +21,8 @@ import (
 	"time"
 )
 
-// The lifetimes of certificates, unless others are asked for. Apple's systems refuse servers' beyond 825 days.
+// The lifetimes of certificates, unless others are asked for. Apple's systems refuse server certificates that last beyond 825
+// days.
 const (
 	AuthorityLifetime = 3650 * 24 * time.Hour
 	Lifetime          = 730 * 24 * time.Hour

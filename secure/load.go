@@ -60,7 +60,7 @@ func (d Dir) LoadIdentity(id string) (i Identity, err error) {
 	return i, nil
 }
 
-// Chain returns the node's certificate, and those of the authorities above it. It fails once one of them has expired.
+// Chain returns the node's certificate, and the certificates of the authorities above it. It fails once one of them has expired.
 func (i Identity) Chain() ([]*x509.Certificate, error) { return i.chain("") }
 
 func (i Identity) chain(id string) ([]*x509.Certificate, error) {
@@ -76,8 +76,8 @@ func endOf(chain []*x509.Certificate) time.Time {
 	return slices.MinFunc(chain, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }).NotAfter
 }
 
-// verify checks that certificates are those of a node, or of any node if id is "". It returns their chain up
-// to the authority. An authority that was renewed with its key gives several, of which the most lasting counts.
+// verify checks that the certificates belong to the node id, or of any node if id is "". It returns their chain up to the
+// authority. An authority that was renewed with its key gives several, of which the most lasting counts.
 func (i Identity) verify(shown []*x509.Certificate, id string) ([]*x509.Certificate, error) {
 	if len(shown) == 0 {
 		return nil, errors.New("there is no certificate")

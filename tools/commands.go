@@ -65,15 +65,15 @@ func ExportAudience(ctx context.Context, o AudienceExportOptions) error {
 // Verify compares the members of each segment, and their expiries, in the cluster and in PostgreSQL.
 func Verify(ctx context.Context, o VerifyOptions) error { return verify.Run(ctx, o) }
 
-// Seed posts random users, or those of the demonstration.
+// Seed posts random users, or the users of the demonstration.
 func Seed(ctx context.Context, o SeedOptions) error { return seed.Run(ctx, o) }
 
-// Status writes what the first node that answers reports. It is that method of [Credentials] without any.
+// Status writes what the first node that answers reports. It is the method Status of the zero [Credentials].
 func Status(ctx context.Context, url string, out io.Writer) error {
 	return Credentials{}.Status(ctx, url, out)
 }
 
-// Join adds a node, and tells how far it is until it has its shards.
+// Join adds a node, and reports the progress until the node has its shards.
 func Join(ctx context.Context, headcount *client.Client, id, address string, progress io.Writer) error {
 	return resize.Join(ctx, headcount, id, address, progress)
 }
@@ -83,7 +83,7 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 	return resize.ReplaceNode(ctx, headcount, old, id, address, progress)
 }
 
-// Leave removes a node, and tells how far it is until it is out. One that does not answer needs force.
+// Leave removes a node, and reports the progress until the node is out. A node that does not answer needs force.
 func Leave(ctx context.Context, headcount *client.Client, id string, force bool, progress io.Writer) error {
 	return resize.Leave(ctx, headcount, id, force, progress)
 }
@@ -93,7 +93,7 @@ func Drain(ctx context.Context, headcount *client.Client, id string, patience ti
 	return resize.Drain(ctx, headcount, id, patience)
 }
 
-// Split has shards split until there are so many, or one more if that is 0. It returns how many there are, in words.
+// Split splits shards until there are total, or one more than now if total is 0. It returns the final number of shards as a text.
 func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
 	return resize.Split(ctx, headcount, total, progress)
 }

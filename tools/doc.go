@@ -1,7 +1,7 @@
-// Package tools has the commands that are clients of a running cluster and of PostgreSQL. Each writes its report to
-// the writer given, and its errors are one line. A URL is that of a node, or those of several, separated by commas.
+// Package tools implements the commands that are clients of a running cluster and of PostgreSQL. Each writes its report to the
+// writer given, and its errors are one line. A URL argument names one node, or several separated by commas.
 //
-// This package only names what is in those below internal, whose comments have the details and the bounds:
+// This package only exports what is in the packages below internal, whose comments have the details and the bounds:
 //
 //	importer   headcount import                [Import]
 //	export     headcount export                [Export], [ExportAudience]

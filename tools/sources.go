@@ -9,7 +9,7 @@ import (
 // What an import reads. Package internal/source describes the fields.
 type (
 	Source    = source.Source    // gives memberships in order, from a mark on
-	Found     = source.Found     // one of them, or why a record is none
+	Found     = source.Found     // a membership, or why a record is none
 	File      = source.File      // a Source in CSV, JSON or the format of COPY
 	Files     = source.Files     // a Source in files, folders and zip archives, also in Parquet and workbooks
 	Table     = source.Table     // a Source in PostgreSQL
@@ -17,7 +17,7 @@ type (
 	Escapes   = source.Escapes   // what a backslash means in a CSV
 	Values    = source.Values    // how the values of a file's records are read
 	Condition = source.Condition // what a record must meet to be read
-	Removal   = source.Removal   // which values of a column mark one
+	Removal   = source.Removal   // which values of a column mark a removal
 	Notes     = source.Notes     // what the files of one import have told about how they are read
 )
 

@@ -27,9 +27,9 @@ type conn struct {
 	wire   *wire           // nil unless Conn may speak TLS
 	fd     int32           // the socket's number, for the poller
 	start  bool            // what is read next begins a request
-	into   []byte          // the parked goroutine's, for the first bytes that are not a plain request
-	idle   *time.Timer     // rings when the parked goroutine should look at the time
-	woken  chan int        // how it goes on: with so many bytes in into, or a constant below; capacity 1
+	into   []byte          // the parked goroutine's buffer, for the first bytes that are not a plain request
+	idle   *time.Timer     // fires when the parked goroutine should check the idle timeout
+	woken  chan int        // wakes the goroutine with the number of bytes in into, or a constant below; capacity 1
 
 	// busy is held from the reading of a request until its reply has left. It guards what follows.
 	busy    sync.Mutex
@@ -46,15 +46,15 @@ type conn struct {
 	state atomic.Int32
 }
 
-// How a parked goroutine goes on, besides a number of bytes.
+// The values of conn.woken that are not a number of bytes.
 const (
 	wokenToEnd  = 0  // the connection has ended
-	wokenToRead = -1 // it reads itself
+	wokenToRead = -1 // the goroutine reads the connection itself
 )
 
 // The states of a conn.
 const (
-	stateOpen      = iota // it is being read, or fasthttp has it
+	stateOpen      = iota // the connection is being read, or fasthttp has it
 	stateReplying         // a plain request is being answered: Close waits for its reply
 	stateEnding           // closed while replying
 	stateLingering        // the request that fasthttp has was refused: if it is closed now, it lingers
@@ -104,7 +104,7 @@ func (c *conn) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// read lets a connection that was opened ahead wait for its first request as long as for any later one. fasthttp has set the
+// read lets a connection that was opened in advance wait for its first request as long as for any later one. fasthttp has set the
 // deadline for reading a request.
 func (c *conn) read(p []byte) (int, error) {
 	limits := c.server.http

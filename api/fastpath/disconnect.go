@@ -9,14 +9,12 @@ import (
 	"time"
 )
 
-// disconnectInterval is how often a connection is looked at, and so about how much longer the work
-// for a client goes on than the client.
+// disconnectInterval is how often a connection is checked, and thus about how long work goes on after its client has left.
 const disconnectInterval = 50 * time.Millisecond
 
-// UntilDisconnect returns a context that ends soon after the client has closed the connection, or
-// its sending half. fasthttp does not tell: it reads a connection between requests only. Except on
-// Linux, a client goes unnoticed that has sent more before, such as the last alert of TLS. stop must
-// be called before the request's handler returns.
+// UntilDisconnect returns a context that ends soon after the client has closed the connection, or its sending half. fasthttp does
+// not tell: it reads a connection between requests only. Except on Linux, the close goes unnoticed if unread bytes precede it,
+// such as the last alert of TLS. stop must be called before the request's handler returns.
 func UntilDisconnect(c net.Conn) (ctx context.Context, stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	socket, ok := socketOf(c)
@@ -95,7 +93,7 @@ func connOf(c net.Conn) (*conn, bool) {
 	return found, ok
 }
 
-// embedded returns the Conn that a connection is made of, nil if it is of another make.
+// embedded returns the Conn that a connection embeds, or nil if it embeds none.
 func embedded(c net.Conn) net.Conn {
 	outer := reflect.Indirect(reflect.ValueOf(c))
 	if outer.Kind() != reflect.Struct {

@@ -2,5 +2,5 @@
 
 package fastpath
 
-// hungUp cannot look behind unread bytes here.
+// hungUp always reports false: this system cannot detect a close behind unread bytes.
 func hungUp(uintptr) bool { return false }

@@ -9,8 +9,8 @@ import (
 // lingerMax bounds how long a connection outlives the refusal of a body.
 const lingerMax = 5 * time.Second
 
-// Linger has the connection of a refused request end so that the client can read why. It may be
-// called while fasthttp has the request.
+// Linger makes the connection of a refused request close gracefully, so that the client can read the refusal. It may be called
+// while fasthttp has the request.
 //
 // The client may still be sending its body. If the connection were closed then, the client's kernel
 // would be told to drop everything, the reply included, before the client has read it. So our half

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// park has the poller read until something else comes than plain requests, whose first bytes it
-// puts into p, or nothing does for the idle time.
+// park hands the connection to the poller until the idle timeout passes, or until bytes arrive that are not a plain request. It
+// puts the first of those bytes into p.
 func (c *conn) park(p []byte) (woken int) {
 	c.into = p
 	if c.poller.add(c) != nil { // it is closed, or the system polls no more
@@ -34,14 +34,13 @@ func (c *conn) wake(woken int) {
 	}
 }
 
-// goOn gives fasthttp what was read, or how reading ended, as if there had been no plain requests:
-// with the read deadline that it has set for the bytes after the first of a request, and with a
-// plain end, where it would otherwise answer a client that seems never to have sent anything.
+// goOn resumes fasthttp's Read after parking, as if there had been no plain requests. It sets the read deadline that applies
+// within a request. It reports a failed read as io.EOF, or fasthttp would send an error reply to a client that has sent nothing.
 func (c *conn) goOn(woken int, p []byte) (int, error) {
 	if woken == wokenToEnd {
 		return 0, io.EOF
 	}
-	c.busy.Lock() // when the reply before has left, which may have been the last
+	c.busy.Lock() // waits for the previous reply, which may have closed the connection
 	defer c.busy.Unlock()
 	if c.SetReadDeadline(time.Now().Add(c.server.http.ReadTimeout)) != nil {
 		return 0, io.EOF
@@ -60,7 +59,7 @@ func (c *conn) goOn(woken int, p []byte) (int, error) {
 // request of it, would take it for a new one, and give it seconds for its first.
 func (c *conn) closeIfParked() {
 	if c.poller == nil || !c.busy.TryLock() {
-		return // who answers it will see that the server shuts down
+		return // the goroutine that replies will see that the server shuts down
 	}
 	defer c.busy.Unlock()
 	if c.poller.remove(c) {
@@ -74,7 +73,7 @@ func (c *conn) closeIfParked() {
 func (c *conn) endIfIdle() time.Duration {
 	whole := c.server.http.IdleTimeout
 	if !c.busy.TryLock() {
-		return whole // it is being answered
+		return whole // a request is being answered
 	}
 	defer c.busy.Unlock()
 	left := whole - time.Since(c.replied)
@@ -88,7 +87,7 @@ func (c *conn) endIfIdle() time.Duration {
 // ready reads what has come, and answers it if it is a plain request. The poller calls it once for
 // what has come: nothing may be left.
 func (c *conn) ready() {
-	if !c.busy.TryLock() { // it comes before the reply to what came before
+	if !c.busy.TryLock() { // a request has arrived before the reply to the previous one has left
 		c.wake(wokenToRead)
 		return
 	}
@@ -104,8 +103,7 @@ func (c *conn) ready() {
 	c.busy.Unlock()
 }
 
-// receive reads into the poller's buffer without waiting. It reports whether that is all that has come: if
-// not, there is no more room, or the connection has ended.
+// receive reads into the poller's buffer without waiting. all is false if the buffer is full or the connection has ended.
 func (c *conn) receive() (n int, all bool) {
 	if c.wire != nil {
 		return c.wire.receive(c.poller.buffer[:c.room()], true)

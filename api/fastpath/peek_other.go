@@ -4,5 +4,5 @@ package fastpath
 
 import "syscall"
 
-// disconnected cannot tell here: the time-out of the work has to do.
+// disconnected always reports false on this system, so only its timeout ends the work for a client that has left.
 func disconnected(syscall.Conn) bool { return false }

@@ -18,8 +18,8 @@ const (
 	pollerBytes = 8 << 10
 )
 
-// pollers are the process's, one for each processor that Go uses. They last as long as it does.
-// None: the system has no epoll, or no more file descriptors.
+// pollers returns the process's pollers, one for each processor that Go uses. They run until the process ends. There are none if
+// the system has no epoll, or no file descriptors left.
 var pollers = sync.OnceValues(startPollers)
 
 // poller reads parked connections into one buffer, in one goroutine. It waits with epoll(7), of
@@ -27,10 +27,10 @@ var pollers = sync.OnceValues(startPollers)
 // goes on or the socket is closed.
 type poller struct {
 	epoll  *os.File
-	fd     int // epoll's
+	fd     int // of the epoll instance
 	buffer []byte
 
-	mu     sync.Mutex      // also while epoll is told
+	mu     sync.Mutex      // also held during calls of epoll_ctl
 	parked map[int32]*conn // by file descriptor: what epoll looks at
 }
 
@@ -81,8 +81,7 @@ func (p *poller) run() {
 	panic(fmt.Sprintf("the connections cannot be read any more: %v", err))
 }
 
-// poll says where there is something to read: at n connections, or nil in place of one that was
-// removed meanwhile.
+// poll fills ready with the n connections that are readable. An element is nil if its connection was removed meanwhile.
 func (p *poller) poll(events []unix.EpollEvent, ready []*conn) (n int) {
 	n, err := unix.EpollWait(p.fd, events, 0)
 	if err != nil {
@@ -100,7 +99,7 @@ func (p *poller) poll(events []unix.EpollEvent, ready []*conn) (n int) {
 func (p *poller) add(c *conn) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if c.state.Load() == stateClosed { // and removed, had it been there: its number may be another's
+	if c.state.Load() == stateClosed { // its descriptor may belong to another connection by now
 		return net.ErrClosed
 	}
 	err := p.control(unix.EPOLL_CTL_ADD, c)
@@ -110,8 +109,8 @@ func (p *poller) add(c *conn) error {
 	return err
 }
 
-// remove reports whether the poller was still reading c. It no longer does. Of several who remove
-// it one is told so, and has the parked goroutine go on.
+// remove stops polling c, and reports whether c was still polled. Of several concurrent callers exactly one gets true, and that
+// caller wakes the parked goroutine.
 func (p *poller) remove(c *conn) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -150,7 +149,7 @@ func readNow(fd uintptr, p []byte) int {
 	}
 }
 
-// writeNow writes what a socket takes of both without waiting.
+// writeNow writes as much of head and body as the socket takes without blocking.
 func writeNow(fd uintptr, head, body []byte) (n int) {
 	if body == nil {
 		n, _ = syscall.Write(int(fd), head)

@@ -2,9 +2,8 @@ package fastpath
 
 import "time"
 
-// reply sends the reply to the request that is being answered. What the client does not take at
-// once is left to a goroutine: who replies to a write has others to reply to, and the poller others
-// to read.
+// reply sends the reply to the request that is being answered. What the client does not take at once is left to a goroutine: the
+// caller has other connections to reply to or to read.
 func (c *conn) reply(r Response) {
 	c.head = r.append(c.head[:0], c.server.http.Name, c.server.date.at(r.Time))
 	c.body = r.Body
@@ -24,7 +23,7 @@ func (c *conn) reply(r Response) {
 func (c *conn) send() bool {
 	switch {
 	case c.wire == nil:
-		_ = c.socket.Control(c.push) // not its Write, which heeds deadlines of long ago; where it fails, so will write
+		_ = c.socket.Control(c.push) // socket.Write would heed a stale deadline; if this fails, so will write
 		return c.pushed == len(c.head)+len(c.body)
 	case c.body == nil:
 		c.pushed = c.wire.send(c.head)
@@ -52,7 +51,7 @@ func (c *conn) write() error {
 	return err
 }
 
-// end ends the answering of a request, and the connection where there is a reason to.
+// end finishes a request, and closes the connection if it must not be used again.
 func (c *conn) end(err error) {
 	if !c.state.CompareAndSwap(stateReplying, stateOpen) || err != nil || c.last || c.server.closing.Load() {
 		_ = c.cut()

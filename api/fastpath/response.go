@@ -17,11 +17,11 @@ type Response struct {
 	Close       bool   // the connection ends after it
 }
 
-// smallBody is up to what length, in bytes, a body is copied behind its header, which takes less
-// time than a second piece for the kernel.
+// smallBody is the largest body, in bytes, that is copied behind its header. That is faster than passing the kernel a second
+// buffer.
 const smallBody = 1 << 10
 
-// append appends the header, in the form that fasthttp gives to those of the routes.
+// append appends the header, in the form that fasthttp gives to the replies of the routes.
 func (r *Response) append(dst []byte, server string, date []byte) []byte {
 	dst = append(dst, "HTTP/1.1 "...)
 	dst = strconv.AppendInt(dst, int64(r.Status), 10)

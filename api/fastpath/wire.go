@@ -22,12 +22,12 @@ type secured interface {
 // it has. A write cannot do the same, because crypto/tls gives up a connection whose write has failed. So it
 // succeeds, and what the socket does not take goes out before the next write.
 type wire struct {
-	above  net.Conn // TLS
+	above  net.Conn // the TLS connection
 	socket net.Conn
 	raw    syscall.RawConn
 
 	hurried bool
-	mayRead bool   // the socket, once: a client that keeps sending must not keep the poller
+	mayRead bool   // allows one read of the socket: a client that keeps sending must not hold up the poller
 	filled  bool   // that read took all that TLS had room for, so the socket may have more
 	unsent  []byte // at most a small reply, and the few records with which TLS answers by itself
 
@@ -109,7 +109,7 @@ func (w *wire) flush() (err error) {
 	return err
 }
 
-// call returns 0 if the socket is closed.
+// call runs the system call f with p, and returns its result, or 0 if the socket is closed.
 func (w *wire) call(f func(fd uintptr), p []byte) int {
 	w.bytes, w.n = p, 0
 	_ = w.raw.Control(f)

@@ -23,7 +23,7 @@ const (
 type Term struct {
 	Op    Op
 	Title int    // of a Member: an index into [Expr.Titles]
-	Args  []Term // of the others
+	Args  []Term // the operands of And, Or and Not
 }
 
 // Expr is an audience. A user who is in none of its segments is never part of it.

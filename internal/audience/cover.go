@@ -2,8 +2,8 @@ package audience
 
 import "slices"
 
-// Cover returns some of the titles, such that every user of the audience is in at least one of their segments. Where
-// there is a choice, it takes those with fewer users: `vip AND news` is covered by the smaller of the two.
+// Cover returns some of the titles, such that every user of the audience is in at least one of their segments. Where there is a
+// choice, it takes the segments with fewer users: `vip AND news` is covered by the smaller of the two.
 func (e Expr) Cover(size func(title string) int64) []string {
 	c, _ := e.cover(e.Root, false, size) // Parse refuses an expression that has none
 	slices.Sort(c.titles)

@@ -36,7 +36,7 @@ func (h Holdings) bits(user, title int) byte { return h.Row(user)[title/4] >> (t
 // Has reports whether a user is a member.
 func (h Holdings) Has(user, title int) bool { return h.bits(user, title)&isMember != 0 }
 
-// Lasts reports whether the user is one beyond the instant.
+// Lasts reports whether the user's membership lasts beyond the instant.
 func (h Holdings) Lasts(user, title int) bool { return h.bits(user, title)&isLasting != 0 }
 
 // Pending is a segment's size, and the writes to it that a snapshot of PostgreSQL lacks. They bound by how much the two
@@ -45,7 +45,7 @@ type Pending struct {
 	Members   int64
 	Additions int64 // with renewals
 	Removals  int64 // with the erasures of any users
-	Rewritten bool  // it was emptied or replaced
+	Rewritten bool  // the segment was emptied or replaced
 }
 
 // Add adds the figures of another shard.

@@ -1,7 +1,7 @@
 package audience
 
-// Includes reports whether a user is among those of the term. in says whether the user is in a segment, by its
-// index into [Expr.Titles].
+// Includes reports whether a user is among the users of the term. in says whether the user is in a segment, by its index into
+// [Expr.Titles].
 func (t Term) Includes(in func(title int) bool) bool {
 	switch t.Op {
 	case Member:
@@ -46,7 +46,8 @@ func (t Term) nots() (n int) {
 	return n
 }
 
-// Excluded returns the titles that stand under an odd number of NOTs somewhere. Who leaves such a segment may enter the audience.
+// Excluded returns the titles that stand under an odd number of NOTs somewhere. A user who leaves such a segment may enter the
+// audience.
 func (e Expr) Excluded() (titles []string) {
 	excluded := make([]bool, len(e.Titles))
 	e.Root.markExcluded(excluded, false)

@@ -1,4 +1,4 @@
-// Package child starts processes that end with this one, and stops them.
+// Package child starts child processes that end with this process (on Linux), and stops them. See [Start] and [Stop].
 package child
 
 import (

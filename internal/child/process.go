@@ -41,7 +41,7 @@ func (p *Process) Pid() int { return p.command.Process.Pid }
 // Ended is closed when the process has ended. The ProcessState of its command then says how.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Failed is an error with the last lines of the log if the process has ended.
+// Failed returns an error with the last lines of the log if the process has ended, and nil otherwise.
 func (p *Process) Failed() error {
 	select {
 	case <-p.ended:

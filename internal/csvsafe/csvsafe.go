@@ -1,4 +1,4 @@
-// Package csvsafe writes names into a CSV so that a spreadsheet neither calculates nor converts them.
+// Package csvsafe writes names into a CSV so that a spreadsheet neither calculates nor converts them. See [AppendCell].
 package csvsafe
 
 import (

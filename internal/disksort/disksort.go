@@ -41,7 +41,7 @@ type item struct {
 	from, to uint32 // in values
 }
 
-// New returns a Sorter whose file is in dir, or in the system's temporary directory if that is empty.
+// New returns a Sorter whose file is in dir, or in the system's temporary directory if dir is "".
 func New(dir string) *Sorter { return &Sorter{dir: dir, runBytes: runBytes, reserve: reserve} }
 
 // Add copies a record.

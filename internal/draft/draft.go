@@ -48,7 +48,7 @@ func (id ID) Title(segment string) string {
 	return base + base32.StdEncoding.EncodeToString(append(code, sum[:3]...))
 }
 
-// Parse returns the draft of an import or an upload that has a title, if it is one.
+// Parse returns the ID in the title of an import's or an upload's draft. ok is false for any other title.
 func Parse(title string) (id ID, ok bool) {
 	cut := max(len(title)-codeBytes, 0)
 	base, ok := strings.CutSuffix(title[:cut], infix)

@@ -16,7 +16,7 @@ func Within(title, prefix string) bool {
 	return OwnerOf(title) != Resync
 }
 
-// MayBeOne is a quick test that few titles but those of drafts pass.
+// MayBeOne reports cheaply whether a title may be a draft's. It is true for every draft, and for few other titles.
 func MayBeOne(title []byte) bool {
 	cut := len(title) - codeBytes
 	return cut >= len(infix) && string(title[cut-len(infix):cut]) == infix || len(title) == len(resyncPrefix)+resyncRandomBytes && title[0] == resyncPrefix[0]

@@ -7,7 +7,7 @@ import (
 	"headcount/internal/upload"
 )
 
-// ofUpload is set in the number of an upload's draft. All other bits of the [ID] are those of the upload's.
+// ofUpload is set in the number of an upload's draft. All other bits of the [ID] come from the upload's ID.
 const ofUpload = 1 << 23
 
 // For returns the title of an upload's draft for a segment.

@@ -1,4 +1,4 @@
-// Package durable writes files that are whole after a crash, or not there.
+// Package durable writes files atomically: after a crash, a file has its old content or all of its new content. See [Replace].
 package durable
 
 import (
@@ -13,9 +13,8 @@ import (
 	"syscall"
 )
 
-// Replace replaces the file at path by one that write fills, once that is complete and on
-// disk. The new file has the permissions of the old one, or else those given. What is not a regular
-// file, such as a pipe, is written to directly.
+// Replace replaces the file at path by one that write fills, once that is complete and on disk. The new file has the permissions
+// of the old one, or the given permissions if there was none. What is not a regular file, such as a pipe, is written to directly.
 //
 // The new file has no name while it is written, so a process that is killed leaves nothing. Where the
 // system cannot do that, it has a temporary one, and the next Replace of the path removes what was left.

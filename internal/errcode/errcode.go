@@ -1,4 +1,4 @@
-// Package errcode has what programs match in place of an error's text, which is for people and may change.
+// Package errcode defines the error codes that programs match. The text of an error is for people, and may change.
 package errcode
 
 // Code says what a problem or a rejected record is about. A code never changes its name or its meaning. docs/API.md lists them.
@@ -34,7 +34,7 @@ const (
 	PeerUnstated       PeerKind = 1 // all that nodes before release 0.7.0 send
 	PeerOther          PeerKind = 2
 	PeerUnknownRequest PeerKind = 3 // the node has no handler for it
-	PeerBusy           PeerKind = 4 // it has no room for the read
+	PeerBusy           PeerKind = 4 // the node has no room for the read
 	PeerInFlux         PeerKind = 5 // a replacement or a split has changed the shard during the read
 	PeerLagging        PeerKind = 6 // a follower has not reached the read's index in time
 )

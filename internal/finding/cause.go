@@ -42,7 +42,7 @@ func (f Finding) explained(by []Finding) Finding {
 	return f
 }
 
-// dependence is 0 for a problem of its own, 1 if it may be a consequence, and 2 if it is one.
+// dependence is 0 for an independent finding, 1 for one that may be a consequence, and 2 for a consequence.
 func (f Finding) dependence() int {
 	if f.Cause != "" {
 		return 2
@@ -72,7 +72,7 @@ func traced(list []Finding) []Finding {
 	return list
 }
 
-// Roughly returns a duration in the largest unit of which it has two.
+// Roughly formats a duration in the largest unit that fits into it at least twice.
 func Roughly(seconds int64) string {
 	switch d := time.Duration(min(seconds, 1<<32)) * time.Second; {
 	case d >= 48*time.Hour:

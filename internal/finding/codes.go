@@ -173,7 +173,7 @@ var Kinds = []Kind{
 	{Code: LayoutOld, Severity: Info, After: 5 * time.Second, Advice: "if it has failed, run headcount migrate up as the table's owner, and not through a pooler; otherwise wait"},
 }
 
-// Kind returns the kind of a code. That of a code which only a later release knows is empty.
+// Kind returns the kind of a code. It returns the zero Kind for a code that only a later release knows.
 func (c Code) Kind() Kind {
 	if i := c.rank(); i >= 0 {
 		return Kinds[i]

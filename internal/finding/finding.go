@@ -75,7 +75,7 @@ func (f Finding) Advise(format string, args ...any) Finding {
 // String is the finding as a warning.
 func (f Finding) String() string { return f.Message + ": " + f.Advice }
 
-// Texts returns findings as warnings. Those are plain texts for any reader, so their titles are hidden.
+// Texts returns findings as warnings. Warnings are plain texts for any reader, so their titles are hidden.
 func Texts(findings []Finding) (texts []string) {
 	for _, f := range findings {
 		texts = append(texts, f.Hiding(func(string) bool { return false }).String())
@@ -96,9 +96,9 @@ type key struct {
 
 func (f Finding) key() key { return key{f.Code, f.Node} }
 
-// Merge makes one list, the worst first, in which each code and node occurs once. Such a finding has the shards of all
-// that it stands for, their earliest Since, and the words of the first with the latest event among those that are
-// least in doubt to be a problem of their own.
+// Merge makes one list, the worst first, in which each code and node occurs once. A merged finding has the shards of all its
+// sources, and their earliest Since. Its text comes from the source that is least likely to be a consequence; among equals, from
+// the first with the latest event.
 func Merge(lists ...[]Finding) []Finding {
 	merged := []Finding{}
 	places := make(map[key]int)

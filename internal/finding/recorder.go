@@ -29,8 +29,8 @@ type Evidence struct {
 	Resynced  uint64    // changes with each resync that ends
 }
 
-// clears reports whether a record may go that nobody reports. That of an event that is dismissed only has to outlive
-// the reports of that event.
+// clears reports whether a record that no node reports may be removed. The record of a dismissed event only has to outlive the
+// reports of that event.
 func (e Evidence) clears(r Record) bool {
 	kind := r.Code.Kind()
 	switch {
@@ -42,7 +42,7 @@ func (e Evidence) clears(r Record) bool {
 	return e.ShardsLed && !slices.Contains(e.Unsure, r.Code)
 }
 
-// Changes returns what the records need.
+// Changes returns the changes that bring the records up to date with the evidence.
 func (d *Recorder) Changes(records Records, e Evidence, now time.Time) (changes []Change) {
 	if e.Resynced != d.resynced {
 		d.resynced, d.resyncedAt = e.Resynced, now

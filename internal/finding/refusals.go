@@ -12,7 +12,7 @@ type Refusals struct {
 // Note says that a write has been refused. It reads no clock.
 func (r *Refusals) Note() { r.unseen.Store(true) }
 
-// Latest returns the now of the first call after the last refusal, or 0 if there was none.
+// Latest returns the time of the last refusal, or 0 if there was none. That time is the now of the first call after the refusal.
 func (r *Refusals) Latest(now int64) int64 {
 	if r.unseen.Swap(false) {
 		r.latest.Store(now)

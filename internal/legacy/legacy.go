@@ -1,5 +1,5 @@
-// Package legacy has all texts that programs before release 0.7.0 match, or that must be matched in what they send, because
-// those programs have no codes. The texts here never change.
+// Package legacy holds the message texts that take the place of error codes in exchanges with programs before release 0.7.0. Its
+// functions convert between those texts and the codes of package errcode. The texts must never change.
 package legacy
 
 import (
@@ -39,7 +39,7 @@ func PeerText(kind errcode.PeerKind, text string) string {
 	return text
 }
 
-// PeerKind returns the kind of another node's error: the one that the node has stated, or else the one of its text.
+// PeerKind returns the kind of another node's error: the kind that the node has stated, or else the kind that its text implies.
 func PeerKind(stated errcode.PeerKind, text string) errcode.PeerKind {
 	switch {
 	case stated != errcode.PeerUnstated:
@@ -65,7 +65,8 @@ const (
 	TooFar             = "is too far ahead"
 )
 
-// ProblemCode returns the code of a problem, or of an upload's failure: the stated one, or else the one of its text, if any.
+// ProblemCode returns the code of a problem, or of an upload's failure: the stated code, or else the code that its text implies,
+// if any.
 func ProblemCode(stated errcode.Code, text string) errcode.Code {
 	switch {
 	case stated != "":

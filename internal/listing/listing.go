@@ -38,7 +38,7 @@ type Page struct {
 	Rows           []Row
 
 	// In Unix seconds. A page of Counts has neither.
-	Ticks      []int64 // those that the figures refer to, oldest first; none before the first tick
+	Ticks      []int64 // the ticks that the figures refer to, oldest first; none before the first tick
 	ExpiringBy int64
 }
 

@@ -1,4 +1,5 @@
-// Package lockfile keeps two processes from using the same files.
+// Package lockfile keeps two processes from using the same files. [Take] fails at once if another process has the lock, and
+// [Await] waits for it.
 package lockfile
 
 import (
@@ -45,8 +46,8 @@ func Await(path string) (*Lock, error) {
 	return &Lock{file}, nil
 }
 
-// Place returns a positive number for this file on this machine, which lasts until the machine restarts. So no two locks that
-// are held at the same time have the same, even if one file is a copy of the other.
+// Place returns a positive number for this file on this machine, which lasts until the machine restarts. So no two locks that are
+// held at the same time have the same number, even if one file is a copy of the other.
 func (l *Lock) Place() int64 {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
 	host, _ := os.Hostname()

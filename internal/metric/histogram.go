@@ -49,7 +49,7 @@ func (h *histogram[T]) write(w io.Writer, name, labels string, bounds []T, unit 
 // Durations is a histogram of seconds. The zero value is empty, and may be used by many goroutines.
 type Durations struct{ h histogram[time.Duration] }
 
-// Observe adds one.
+// Observe adds a duration to the histogram.
 func (d *Durations) Observe(took time.Duration) { d.h.observe(durationBounds, took) }
 
 // Since adds the time since an instant.
@@ -63,10 +63,10 @@ func (d *Durations) Write(w io.Writer, name, labels string) {
 	d.h.write(w, name, labels, durationBounds, time.Second)
 }
 
-// Sizes is the same for numbers of things.
+// Sizes is a histogram of counts, and is used like [Durations].
 type Sizes struct{ h histogram[int] }
 
-// Observe adds one.
+// Observe adds a size to the histogram.
 func (s *Sizes) Observe(size int) { s.h.observe(sizeBounds, size) }
 
 // Sum returns all sizes together.

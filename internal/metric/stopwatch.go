@@ -16,13 +16,13 @@ type Stopwatch struct {
 // Start begins an operation.
 func (s *Stopwatch) Start() { s.started.Store(int64(time.Since(epoch))) }
 
-// Stop ends it, and returns how long it has taken.
+// Stop ends the operation, and returns how long it has taken.
 func (s *Stopwatch) Stop() time.Duration {
 	defer s.started.Store(0)
 	return s.Elapsed()
 }
 
-// Elapsed returns 0 between operations.
+// Elapsed returns how long the present operation has run, or 0 between operations.
 func (s *Stopwatch) Elapsed() time.Duration {
 	now, started := time.Since(epoch), time.Duration(s.started.Load())
 	if started == 0 {

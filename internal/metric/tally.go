@@ -16,7 +16,7 @@ func (d *Durations) Tally() (t Tally) {
 	return t
 }
 
-// Plus returns the observations of both.
+// Plus returns the sum of two tallies.
 func (t Tally) Plus(other Tally) Tally {
 	for i := range t {
 		t[i] += other[i]
@@ -40,7 +40,7 @@ func (t Tally) Count() (n uint64) {
 	return n
 }
 
-// ShareAbove returns the share of the observations that certainly exceed a duration; 0 if there are none.
+// ShareAbove returns the fraction of the observations that certainly exceed a duration; 0 if there are none.
 func (t Tally) ShareAbove(d time.Duration) float64 {
 	all := t.Count()
 	last, _ := slices.BinarySearch(durationBounds, d)
@@ -48,8 +48,8 @@ func (t Tally) ShareAbove(d time.Duration) float64 {
 	return float64(t.Count()) / float64(max(all, 1))
 }
 
-// Quantile estimates the duration that a share q of the observations stay within, as Prometheus does: it takes those of
-// a bucket to be spread evenly, and those beyond the last bound to be at that bound.
+// Quantile estimates the duration that a fraction q of the observations stay within, as Prometheus does: it takes the
+// observations of a bucket to be spread evenly, and those beyond the last bound to be at that bound.
 func (t Tally) Quantile(q float64) time.Duration {
 	rank, lower := q*float64(t.Count()), time.Duration(0)
 	if rank == 0 {

@@ -1,8 +1,8 @@
-// Package pace makes work in the background yield to writes, by as much as there are writes. Scans, the sweep, snapshots,
-// backups and the preparation of a split all use it.
+// Package pace slows background work down in proportion to the rate of writes. A goroutine gets a [Pacer] and calls [Pacer.Yield]
+// often. Scans, the sweep, snapshots, backups and the preparation of a split all use it.
 //
-// The measure is the rate of records that the process applies, in all its shards, because they share its processors. Each
-// record claims half a millisecond of one. That is about five times what it takes, since a write is answered soon only if a
+// The measure is the rate of records that the process applies, in all its shards, because they share its processors. Each record
+// claims half a millisecond of a processor. That is about five times what it takes, since a write is answered soon only if a
 // processor is free whenever it needs one. A goroutine rests for its time of work times the claims on each processor:
 //
 //	records/s on two processors    50    1,000    4,000    12,000 or more
@@ -56,8 +56,8 @@ func (m *meter) add(records int) float64 {
 	return m.perSecond
 }
 
-// Team is goroutines that share a piece of work. If one processor is enough for their shares, they take turns, so that
-// the others are always free for writes.
+// Team is a group of goroutines that do one piece of work. If one processor is enough for all of them, they take turns, so that
+// the other processors are always free for writes.
 type Team struct {
 	Size int
 	turn sync.Mutex // held until the goroutine's work is done, or there are fewer writes

@@ -1,4 +1,5 @@
-// Package ratelog logs what others can cause many times a second, such as a refused connection.
+// Package ratelog provides a rate-limited [Logger] for warnings that others can cause many times a second, such as a refused
+// connection.
 package ratelog
 
 import (

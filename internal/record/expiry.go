@@ -34,7 +34,7 @@ type End struct {
 	Lifetime int64 // seconds, or Forever; 0: not given
 }
 
-// Twice reports whether the record gives both, which is refused.
+// Twice reports whether the record gives both an expiry and a lifetime, which is refused.
 func (e End) Twice() bool { return e.Expiry != 0 && e.Lifetime != 0 }
 
 // At returns the expiry of a record that is read at now, 0 if it gives none.
@@ -48,10 +48,10 @@ func (e End) At(now int64) int64 {
 	return min(now+min(e.Lifetime, timeparse.Max), Never-1) // no length of time is permanent
 }
 
-// Bounds are those of an expiry at one moment, in Unix seconds.
+// Bounds are the limits and the default for an expiry at one moment, in Unix seconds.
 type Bounds struct {
 	Now      int64
-	Standard int64 // for a record that gives none
+	Standard int64 // for a record that gives no expiry
 	Latest   int64
 	Step     Step // see [Bounds.Round]
 }

@@ -1,4 +1,4 @@
-// Package resource asks the operating system how much memory, disk and files a process has.
+// Package resource asks the operating system for the size and use of memory and disks, and for the limit of open files.
 package resource
 
 import (

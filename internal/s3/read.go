@@ -127,7 +127,7 @@ func (b *Bucket) fetch(ctx context.Context, o Object, p []byte, at int64) error 
 	return nil
 }
 
-// get compares the reply's ETag itself, since not every store heeds If-Match.
+// get requests a range of an object. It compares the reply's ETag itself, since not every store heeds If-Match.
 func (b *Bucket) get(ctx context.Context, o Object, at, length int64) (io.ReadCloser, error) {
 	span := fmt.Sprintf("%d-%d", at, at+length-1)
 	got, err := b.client.GetObject(ctx, &sdk.GetObjectInput{Bucket: &b.name, Key: &o.Key, Range: new("bytes=" + span)})

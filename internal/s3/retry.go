@@ -67,7 +67,8 @@ func isThrottled(err error) bool {
 
 func isExpired(err error) bool { return isCode(err, "ExpiredToken", "TokenRefreshRequired") }
 
-// mayBeExpired takes in a bare 400, which is all that a reply to HEAD says of it. One for a wrong region names the right one.
+// mayBeExpired reports whether an error may be due to expired credentials. That includes a bare 400, which is all that a reply to
+// HEAD says of them. A 400 for a wrong region names the right region.
 func mayBeExpired(err error) bool {
 	return isExpired(err) || isCode(err, "BadRequest") && replyOf(err).Header.Get(regionHeader) == ""
 }

@@ -25,7 +25,7 @@ func parse(url string) (bucket, key string, err error) {
 	return bucket, key, nil
 }
 
-// URL returns that of a key.
+// URL returns the s3:// URL of a key in the bucket.
 func (b *Bucket) URL(key string) string { return scheme + b.name + "/" + key }
 
 // IsFolder reports whether a key is written as a folder.

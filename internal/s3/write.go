@@ -139,7 +139,7 @@ func (u *upload) complete() (err error) {
 	return err
 }
 
-// checksum is the one that all stores know. A bucket with Object Lock takes no upload without one.
+// checksum returns the checksum that all stores know. A bucket with Object Lock takes no upload without a checksum.
 func checksum(data []byte) *string {
 	sum := md5.Sum(data)
 	return new(base64.StdEncoding.EncodeToString(sum[:]))

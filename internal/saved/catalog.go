@@ -59,7 +59,7 @@ func NewCatalog(revision uint64, definitions []Definition) *Catalog {
 // Excluding returns the name of an audience that excludes a segment, or "".
 func (c *Catalog) Excluding(title string) string { return c.excluding[title] }
 
-// renumber returns a term over c.Titles, and adds those that are new.
+// renumber returns a term over c.Titles, and adds the titles that are new.
 func (c *Catalog) renumber(t audience.Term, titles []string) audience.Term {
 	if t.Op == audience.Member {
 		title := titles[t.Title]

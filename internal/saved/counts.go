@@ -2,11 +2,11 @@ package saved
 
 import "headcount/internal/wire"
 
-// Counts are those of all audiences of a catalog, in the form that travels between nodes and is kept with ticks. For
-// each audience they have its revisions Created and Defined, its users, and a text that holds its empty titles.
+// Counts are the counts of all audiences of a catalog, in the form that travels between nodes and is kept with ticks. For each
+// audience they have its revisions Created and Defined, its users, and a text that holds its empty titles.
 type Counts []byte
 
-// Counts takes the users of each of its Terms, and the sizes of its Titles.
+// Counts encodes the counts of the catalog's audiences. users is indexed like Terms, and sizes like Titles.
 func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
 	for i, a := range c.Audiences {
 		var empty []byte
@@ -54,7 +54,7 @@ func Note(asOf int64, counts Counts) []byte {
 	return append(wire.Append(nil, uint64(asOf)), counts...)
 }
 
-// ReadNote undoes [Note]. An empty one has the instant 0.
+// ReadNote decodes what [Note] returns. An empty note has the instant 0.
 func ReadNote(note []byte) (asOf int64, counts Counts) {
 	r := wire.Reader{Rest: note}
 	asOf = int64(r.Number())

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// Short is [testing.Short] for a test that does less then. It marks the test, so that .ci/run runs it again in full:
-// after the quick tests, that runs only those with the mark.
+// Short is [testing.Short] for a test that does less under -short. It marks the test, so that .ci/run runs it again in full after
+// the quick tests.
 func Short(t testing.TB) bool {
 	if testing.Short() {
 		t.Attr("short", "long")

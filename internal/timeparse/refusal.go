@@ -20,7 +20,7 @@ var (
 
 // refusal is an error about a value, in words that go on after the value's name.
 type refusal struct {
-	kind error // one of those above, or nil
+	kind error // one of the errors above, or nil
 	text string
 }
 

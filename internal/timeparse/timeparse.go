@@ -102,8 +102,7 @@ func (p Parser) Expiry(text string) (int64, error) {
 	return seconds, nil
 }
 
-// CheckExpiry refuses Unix seconds that cannot be the end of a membership. It allocates nothing for
-// those that can.
+// CheckExpiry refuses Unix seconds that cannot be the end of a membership. It allocates nothing for valid seconds.
 func CheckExpiry(seconds int64) error {
 	if seconds >= Earliest {
 		return nil

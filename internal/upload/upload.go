@@ -1,5 +1,5 @@
-// Package upload has what the API, the nodes and the shards know of an upload: many writes that count as of the moment at
-// which the first was announced. docs/UPLOADS.md has the rules and the design.
+// Package upload defines the types of an upload that the API, the nodes and the shards have in common. An upload is many writes
+// that count as of the moment at which the first was announced. docs/UPLOADS.md has the rules and the design.
 package upload
 
 import (
@@ -21,7 +21,7 @@ type ID uint64
 // idBits is as many as the title of a draft has room for. The lowest says whether the upload replaces.
 const idBits = 55
 
-// NewID returns that of an upload which replaces segments, or else adds to them.
+// NewID returns a random ID for an upload that replaces segments, or for one that adds to them.
 func NewID(replaces bool) ID {
 	id := 2 * (1 + rand.N[ID](1<<(idBits-1)-1))
 	if replaces {
@@ -56,11 +56,11 @@ type Stage uint8
 
 // The stages. Snapshots have the values of Open, Outdated and Replaced.
 const (
-	Open     Stage = 1 // it can
+	Open     Stage = 1 // the upload can replace the segment
 	NoRoom   Stage = 2 // the segment would be one too many
-	Unnamed  Stage = 3 // the segment is not among its targets
+	Unnamed  Stage = 3 // the segment is not among the upload's targets
 	Outdated Stage = 4 // something newer has emptied or replaced the segment
-	Replaced Stage = 5 // it has done so
+	Replaced Stage = 5 // the upload has replaced the segment
 	Ended    Stage = 6 // the upload is not known
 )
 
@@ -70,7 +70,7 @@ type Progress struct {
 	Stage Stage
 }
 
-// Add counts in another shard.
+// Add merges the progress of another shard into p.
 func (p *Progress) Add(other Progress) {
 	p.Memberships += other.Memberships
 	p.Additions += other.Additions

@@ -1,4 +1,5 @@
-// Package wait has the ways in which a goroutine waits: for a time, for work, or for a change. Each ends with a context.
+// Package wait lets a goroutine wait for a time ([Pause], [Every]), for work ([Wakeup], [Workers]), or for a change ([Signal]). A
+// context or a channel cancels each of these waits.
 package wait
 
 import (

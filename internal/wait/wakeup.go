@@ -2,14 +2,14 @@ package wait
 
 import "time"
 
-// Wakeup wakes one goroutine when there is work for it. It keeps one notification until that goroutine waits:
-// one says as much as many.
+// Wakeup wakes one goroutine when there is work for it. It keeps one notification until that goroutine waits: further
+// notifications are merged into it.
 type Wakeup chan struct{}
 
 // NewWakeup returns a Wakeup without a notification.
 func NewWakeup() Wakeup { return make(Wakeup, 1) }
 
-// Notify never blocks.
+// Notify wakes the goroutine, or keeps the notification until it waits. It never blocks.
 func (w Wakeup) Notify() {
 	select {
 	case w <- struct{}{}:

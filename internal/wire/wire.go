@@ -1,4 +1,5 @@
-// Package wire writes and reads messages of numbers and texts: each number a uvarint, each text behind its length.
+// Package wire writes and reads messages of numbers and texts: each number a uvarint, each text behind its length. After reading
+// a message, check Damaged of its [Reader].
 package wire
 
 import "encoding/binary"
@@ -24,7 +25,7 @@ func Flag(b bool) uint64 {
 	return 0
 }
 
-// Reader reads a message. Once that is damaged, nothing is left of it.
+// Reader reads a message. Once it finds the message damaged, it sets Damaged and drops the rest.
 type Reader struct {
 	Rest    []byte
 	Damaged bool

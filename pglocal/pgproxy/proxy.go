@@ -1,6 +1,6 @@
-// Package pgproxy stands between clients and PostgreSQL and does harm at a commit: it
-// cuts the connection before or after it, or holds it back. For tests of what must not
-// be done twice.
+// Package pgproxy is a proxy between clients and PostgreSQL that injects a fault at a commit: it cuts the connection before or
+// after the commit, or holds the commit back. It is for tests of what must not be done twice. Call [Listen], and then
+// [Proxy.Arm].
 package pgproxy
 
 import (
@@ -14,18 +14,17 @@ import (
 	"sync/atomic"
 )
 
-// Harm is done once, to the first connection that commits a transaction such as it says.
+// Harm is a fault. It is injected once, into the first connection that commits a matching transaction.
 type Harm struct {
-	Mark     []byte // bytes that one of its messages has; nil: any
-	BytesMin int    // that its pipeline has at least
+	Mark     []byte // bytes that a message of the transaction must have; nil: any
+	BytesMin int    // the least size of the transaction's pipeline
 
 	// A commit is the end of a pipeline (a Sync message), or where AtCommit is set a
 	// COMMIT sent on its own.
 	AtCommit bool
 
-	// The connection is cut before PostgreSQL hears of the commit; where Answered is set,
-	// after PostgreSQL has committed and before the client hears of it; and where Hold is
-	// set not at all: it is called, and then the commit passes on.
+	// The connection is cut before PostgreSQL hears of the commit; where Answered is set, after PostgreSQL has committed and
+	// before the client hears of it; and where Hold is set not at all: Hold is called, and then the commit passes on.
 	Answered bool
 	Hold     func()
 }
@@ -57,14 +56,13 @@ func Listen(address, target string) (*Proxy, error) {
 	return p, nil
 }
 
-// Address is where it listens.
+// Address returns the address on which the proxy listens.
 func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
-// Arm has the harm done at the next commit that it is meant for, instead of what was
-// armed before. Nil: none.
+// Arm sets the harm for the next matching commit, in place of any that was armed before. nil disarms the proxy.
 func (p *Proxy) Arm(h *Harm) { p.armed.Store(h) }
 
-// Done is how many harms were.
+// Done returns how many harms were done.
 func (p *Proxy) Done() int64 { return p.done.Load() }
 
 // Close cuts all connections and returns when nothing of them is left. A Hold must have
@@ -142,7 +140,7 @@ const (
 	ready         = 'Z'
 )
 
-// transaction is what was seen of one.
+// transaction is what the proxy has seen of the current transaction.
 type transaction struct {
 	marked bool // also by one before it: it may be tried again, with a COMMIT of its own
 	bytes  int  // of the pipeline

@@ -34,8 +34,8 @@ func IsNDJSON(contentType []byte) bool {
 // Inflate undoes a Content-Encoding.
 type Inflate func(io.Reader) (io.ReadCloser, error)
 
-// Hold brings the whole body into memory, inflated unless inflate is nil. So nothing is applied of one that fails its
-// checksum or is too large, and it can be read twice. detail is "" unless the body is refused.
+// Hold brings the whole body into memory, inflated unless inflate is nil. So nothing is applied of a body that fails its checksum
+// or is too large, and it can be read twice. detail is "" unless the body is refused.
 func (b *Reader) Hold(inflate Inflate) (kind problem.Kind, detail string) {
 	content, err := b.ReadAll(nil)
 	if err != nil {

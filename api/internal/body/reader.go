@@ -1,5 +1,5 @@
-// Package body reads the body of a request: within a limit, while the sender's token holds, and inflated if it is
-// compressed.
+// Package body reads the body of a request: within a limit, while the sender's token holds, and inflated if it is compressed. A
+// caller uses [Reader.Open], reads, and passes any error to [Problem].
 package body
 
 import (
@@ -14,7 +14,7 @@ import (
 	"headcount/api/internal/problem"
 )
 
-// TooLarge is the error of a body with more bytes than this.
+// TooLarge is the error for a body that exceeds a limit. Its value is the limit in bytes.
 type TooLarge int
 
 func (limit TooLarge) Error() string {
@@ -38,7 +38,7 @@ type Reader struct {
 	declared int    // Content-Length in bytes; -1 for a chunked body
 	limit    int    // bytes; the first byte beyond is [TooLarge]
 	read     int    // bytes so far
-	held     []byte // all of it, after [Reader.Hold]
+	held     []byte // the whole body, after [Reader.Hold]
 	whole    bytes.Reader
 }
 
@@ -59,7 +59,7 @@ func (b *Reader) Open(ctx *fasthttp.RequestCtx, limit int) error {
 	return nil
 }
 
-// Rewind has a body that is held read from its beginning.
+// Rewind restarts the reading of a body that [Reader.Hold] has brought into memory.
 func (b *Reader) Rewind() {
 	b.whole.Reset(b.held)
 	b.stream, b.declared, b.read, b.Again = &b.whole, len(b.held), 0, nil
@@ -130,8 +130,7 @@ func (b *Reader) ReadSome(dst []byte) ([]byte, error) {
 // growBytesMax is how much room is made for a body at once, whatever length it declares.
 const growBytesMax = 64 << 10
 
-// grow returns dst with room for more bytes, or for as many again where that is
-// more or the rest is unknown.
+// grow returns a copy of dst with room for more bytes. It grants at most growBytesMax of the request, but at least doubles dst.
 func grow(dst []byte, more int) []byte {
 	more = max(min(more, growBytesMax), len(dst), 512)
 	grown := make([]byte, len(dst), len(dst)+more)
@@ -139,7 +138,7 @@ func grow(dst []byte, more int) []byte {
 	return grown
 }
 
-// Problem says which problem an error of reading a body is.
+// Problem returns the kind of problem and the detail for an error of reading a body.
 func Problem(err error) (problem.Kind, string) {
 	var large TooLarge
 	var timeout net.Error

@@ -23,7 +23,7 @@ import (
 // ChunkRecordsMax bounds what is handed to a [Writer] at once, as [decode.ChunkBytesMax] does.
 const ChunkRecordsMax = 4096
 
-// QueuedBytes is at least what a change takes of the write queue.
+// QueuedBytes returns an upper bound of the bytes that a change takes in the write queue.
 func QueuedBytes(change *fsm.Record) int { return changeBytes + len(change.ID) + len(change.Segment) }
 
 // changeBytes bounds the encoding of all but a change's names.
@@ -40,7 +40,7 @@ type Request struct {
 	Declared    int // its length in bytes; -1 if that is not known
 	NewFramer   func() decode.Framer
 	Who         *access.Token
-	Strict      bool // a rejection makes it a problem
+	Strict      bool // one rejected record fails the whole request
 	Order       decode.Order
 	Upload      upload.ID            // of all records; 0: none
 	QueueBytes  int                  // bounds the [QueuedBytes] of a chunk, unless it has only one record; 0: nothing does

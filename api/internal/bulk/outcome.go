@@ -24,7 +24,7 @@ type Outcome struct {
 	tally *tally
 }
 
-// outcome refuses a strict body for any rejection, and another if all of its records were rejected.
+// outcome refuses a strict body for any rejection, and any other body if all of its records were rejected.
 func (t *tally) outcome(strict bool) Outcome {
 	o := Outcome{RetryAfter: t.retryAfter, Reached: t.token, Forbidden: t.forbidden, Odd: t.odd, tally: t}
 	if t.stopped() || t.rejected > 0 && (strict || t.rejected == t.number && t.applied() == 0) {
@@ -33,18 +33,19 @@ func (t *tally) outcome(strict bool) Outcome {
 	return o
 }
 
-// Records returns how many were read, and which of them were rejected.
+// Records returns how many records were read, and how many were rejected for each cause.
 func (o Outcome) Records() (read uint64, causes rejected.Counts) {
 	return o.tally.number, o.tally.causes
 }
 
-// Additions returns how many were applied and may give a row in PostgreSQL.
+// Additions returns how many additions and renewals were applied. Each may write a row in PostgreSQL.
 func (o Outcome) Additions() int {
 	counts := &o.tally.counts
 	return int(counts[fsm.Created] + counts[fsm.Renewed] + counts[fsm.Unchanged] + counts[fsm.Expired])
 }
 
-// Removals counts those that were applied, and returns the first few titles of the segments that have lost members.
+// Removals returns the first few titles of the segments that have lost members, and how many removals did and did not find a
+// membership.
 func (o Outcome) Removals() (titles []string, deleted, absent uint64) {
 	return o.tally.shrunk, o.tally.counts[fsm.Deleted], o.tally.counts[fsm.Absent]
 }
@@ -58,7 +59,7 @@ func (o Outcome) AppendMembers(dst []byte) []byte {
 	return encode.Number(dst, `,"unknown":`, int64(o.tally.unknown()))
 }
 
-// problem says which problem a body is that is refused, or was not read to its end.
+// problem returns the kind of problem and the detail for a body that is refused, or was not read to its end.
 func (t *tally) problem() (problem.Kind, string) {
 	switch {
 	case !t.stopped() && t.applied() > 0: // what a strict request cannot be checked for beforehand
@@ -84,9 +85,8 @@ func (t *tally) problem() (problem.Kind, string) {
 	}
 }
 
-// shortfall says what kind of problem it is that some records were not applied, or
-// may not have been. 503 promises that nothing was: so it takes a body of which
-// nothing was.
+// shortfall returns the problem for a body of which some records were not applied, or may not have been. It chooses 503 only if
+// no record was applied, because that status promises so.
 func (t *tally) shortfall() (problem.Kind, string) {
 	kind, cause := problem.NotApplied, ""
 	switch {
@@ -106,7 +106,7 @@ func (t *tally) shortfall() (problem.Kind, string) {
 		cause, t.number, t.counted(t.applied()), t.notApplied(), t.unknown())
 }
 
-// counted writes a number of memberships, with that word if it is not one of records too.
+// counted formats a number of memberships. It adds the word "memberships" if some record had a list of segments.
 func (t *tally) counted(memberships uint64) string {
 	if t.listed {
 		return fmt.Sprint(memberships, " memberships")

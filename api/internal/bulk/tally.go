@@ -34,8 +34,8 @@ type tally struct {
 	listed     bool                       // a record had a list of segments
 	rejected   uint64
 	causes     rejected.Counts
-	forbidden  bool        // some of them were beyond the token
-	rejections []rejection // the first of them, in order of their records
+	forbidden  bool        // some records were outside the token's permissions
+	rejections []rejection // the first rejections, in the order of their records
 	token      consistency.Token
 	shrunk     []string // the first titles of removals that have ended a membership
 
@@ -107,7 +107,7 @@ func (t *tally) count(changes []fsm.Record, statuses []fsm.Status, numbers []uin
 			}
 		case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 			t.counts[fsm.NotApplied]++
-		default: // one that was not set is unknown too
+		default: // a status that was not set is unknown too
 			t.counts[fsm.Unknown]++
 		}
 	}
@@ -140,14 +140,13 @@ func whyFull(changes []fsm.Record, statuses []fsm.Status, numbers []uint64, firs
 		full, titles, changes[first].Segment, legacy.SegmentsMax)
 }
 
-// orderRejections sorts in the rejections by the service, which come after those by
-// the decoder of the same chunk.
+// orderRejections sorts the rejections by record. Within a chunk, the service's rejections were appended after the decoder's.
 func (t *tally) orderRejections() {
 	slices.SortStableFunc(t.rejections, func(a, b rejection) int { return int(int64(a.record) - int64(b.record)) })
 	t.rejections = t.rejections[:min(len(t.rejections), rejectionsMax)]
 }
 
-// finish takes what a chunk reached and what went wrong with it.
+// finish records the log indexes that a chunk has reached, and its error.
 func (t *tally) finish(reached []node.ShardIndex, err error) {
 	for _, part := range reached {
 		t.token = t.token.Merge(part)

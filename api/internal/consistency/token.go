@@ -1,5 +1,5 @@
-// Package consistency has the consistency token. Replies to writes carry one in Headcount-Version; a read that sends
-// it back in Headcount-Min-Version sees the write.
+// Package consistency formats, parses and merges consistency tokens. Replies to writes carry one in Headcount-Version; a read
+// that sends it back in Headcount-Min-Version sees the write.
 package consistency
 
 import (

@@ -62,7 +62,7 @@ func (a *Array) Next(w *Window) ([]byte, Frame, Fault) {
 	}
 }
 
-// starved is what there is to find when nothing but whitespace is unread.
+// starved returns the result of Next when only whitespace is unread.
 func (a *Array) starved(w *Window) ([]byte, Frame, Fault) {
 	if w.ended() && a.place != afterArray {
 		return nil, FrameBroken, Fault{reason: reasonArrayEnds, at: w.offset()}

@@ -95,7 +95,7 @@ func (o *Whole) Next(w *Window) ([]byte, Frame, Fault) {
 	}
 }
 
-// starved is what a framer finds in an empty window between two records.
+// starved returns a framer's result when the window is empty between two records.
 func (w *Window) starved() Frame {
 	if w.ended() {
 		return FrameEnd

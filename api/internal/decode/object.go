@@ -98,7 +98,7 @@ func Literal(key, usage string, take func(literal string) bool) Field {
 	}}
 }
 
-// IDs reads the body of a lookup: at most so many user IDs, which alias data. It is no [Field], because those allocate.
+// IDs reads the body of a lookup: at most so many user IDs, which alias data. It is no [Field], because a Field allocates.
 func IDs(data []byte, most int) (ids [][]byte, _ Fault) {
 	const key = "IDs"
 	s, seen := scanner{data: data}, false

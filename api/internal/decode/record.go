@@ -28,7 +28,7 @@ type parsedRecord struct {
 	remove      bool
 	listed      bool // it has a list of segments in place of one
 	order       uint64
-	ordered     bool // it has that
+	ordered     bool // the record has an order value
 
 	idAt, segmentAt, endAt int // offsets in the text
 }
@@ -211,7 +211,7 @@ func CheckTitle(title []byte, remove bool) string {
 	return record.CheckUse(title, remove)
 }
 
-// change returns what a record asks for. That of a list has no segment.
+// change returns what a record asks for. For a record with a list of segments, the change has no segment.
 func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, Fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment, Number: r.order, Window: window}
 	if reason := record.CheckUse(r.id, r.remove); reason != "" {
@@ -236,8 +236,8 @@ func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, 
 	return change, Fault{}
 }
 
-// Change returns the change that the text of a record asks for. That of a list has no segment: it is for each of
-// the titles, which are appended to titles, unless that is nil.
+// Change returns the change that the text of a record asks for. For a record with a list of segments, the change has no segment
+// and applies to each title of the list. These are appended to titles, unless that is nil.
 func Change(text []byte, bounds record.Bounds, order Order, titles *[][]byte) (fsm.Record, Fault) {
 	r, f := decodeRecord(text, order.Key, titles)
 	if f.Found() {

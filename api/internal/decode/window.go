@@ -28,8 +28,8 @@ const (
 	WindowBytesMax = record.BytesMax + 1
 )
 
-// Reset points the window at the beginning of a body of declared bytes, or of -1
-// for a body of unknown length. A short body needs a small window only.
+// Reset points the window at the beginning of a body. declared is the body's length in bytes, or -1 if it is unknown. A short
+// body gets a small window.
 func (w *Window) Reset(source io.Reader, declared int) {
 	size := ChunkBytesMax
 	if declared >= 0 {
@@ -52,7 +52,7 @@ func (w *Window) Full() bool { return w.end == len(w.buf) }
 // ended reports whether unread is the last part of the body.
 func (w *Window) ended() bool { return w.Err == io.EOF }
 
-// Fill reads once more from the body. It must be neither full nor at an error.
+// Fill reads once more from the body. The window must not be full, and Err must be nil.
 func (w *Window) Fill() {
 	n, err := w.source.Read(w.buf[w.end:])
 	w.end += n

@@ -10,7 +10,7 @@ import (
 // Segments are the counts of some segments.
 type Segments []node.SegmentCount
 
-// Append appends them as an array.
+// Append appends the counts as a JSON array.
 func (s Segments) Append(dst []byte) []byte { return array(dst, s, Segment) }
 
 // MarshalJSON implements [json.Marshaler].

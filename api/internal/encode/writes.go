@@ -8,7 +8,7 @@ type WriteReply struct {
 	Body   []byte
 }
 
-// WriteReplies are by [fsm.Status]; the other statuses are problems.
+// WriteReplies has the reply for each [fsm.Status] of a write that was done. The other statuses are answered with problems.
 var WriteReplies = [...]WriteReply{
 	fsm.Created:    {201, Status("created")},
 	fsm.Renewed:    {200, Status("renewed")},

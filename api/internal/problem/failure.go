@@ -17,7 +17,7 @@ type Failure struct {
 	RetryAfter time.Duration // 0: the kind alone decides
 }
 
-// Of returns what an error tells, or false for one that the service does not promise.
+// Of returns the Failure for an error of the service, or false if the service's contract does not include that error.
 func Of(err error) (Failure, bool) {
 	var notApplied *node.NotApplied
 	var unknown *node.Unknown

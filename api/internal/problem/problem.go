@@ -1,4 +1,5 @@
-// Package problem has the kinds of refusal, their documents (RFC 9457), and which of them an error of a node is.
+// Package problem defines the kinds of refusal and writes their documents (RFC 9457). [Of] maps an error of a node to its kind,
+// and [Write] sends the document.
 package problem
 
 import (
@@ -22,7 +23,7 @@ type Kind struct {
 	Name   string // completes urn:headcount:problem:
 	Title  string
 	Status int
-	Detail string // where nobody knows better
+	Detail string // the default, if the caller gives no detail
 
 	code errcode.Code // "": Name
 }
@@ -72,7 +73,7 @@ const (
 	detailInternal = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
 )
 
-// retryAfterDefault is what a 503 asks for when nobody knows better.
+// retryAfterDefault is the Retry-After of a 503 whose cause gives none.
 const retryAfterDefault = time.Second
 
 // ContentType is the media type of a document.
@@ -88,7 +89,7 @@ func Write(ctx *fasthttp.RequestCtx, kind Kind, detail string, retryAfter time.D
 	}
 }
 
-// Append appends the document of a problem. members are further ones: each begins with a comma.
+// Append appends the document of a problem. members are further JSON members: each begins with a comma.
 func Append(dst []byte, kind Kind, detail string, members []byte) []byte {
 	dst = slices.Grow(dst, 256+len(detail)+len(members))
 	dst = append(dst, `{"type":"`+URN...)

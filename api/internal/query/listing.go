@@ -29,7 +29,7 @@ type askedListing struct {
 	CSV        bool
 }
 
-// parseParam is [Asked.parseParam] for those parameters.
+// parseParam is [Asked.parseParam] for the parameters of the list of segments.
 func (a *askedListing) parseParam(key string, value []byte) (param Params, reason string) {
 	switch text := string(unescaped(value)); key {
 	case "search":

@@ -1,5 +1,5 @@
-// Package query reads the query parameters of a request. An unknown or a repeated one is refused, and so is a value
-// out of its bounds, each with a reason that says what to change.
+// Package query reads the query parameters of a request. [Asked.Parse] fills an [Asked] with them. An unknown or repeated
+// parameter is refused, and so is a value out of its bounds, each with a reason that says what to change.
 package query
 
 import (
@@ -105,7 +105,7 @@ type Asked struct {
 	From, To     int64
 	Suppress     int64 // seconds, >= 1, or [record.Forever]
 	Strict       bool
-	Prometheus   bool // the counts are wanted in its format
+	Prometheus   bool // the counts are wanted in the Prometheus text format
 	OrderBy      []byte
 	Upload       upload.ID
 	Titles       [][]byte // distinct names, at most overlapTitlesMax
@@ -259,7 +259,7 @@ func parseCountsFormat(value []byte) (prometheus bool, reason string) {
 	return false, "format must be json or prometheus"
 }
 
-// unescaped returns a name or a value without escapes; as it is, to be refused, if they are wrong.
+// unescaped decodes a name or a value. If its escapes are malformed, it returns the input unchanged, which is refused later.
 func unescaped(value []byte) []byte {
 	if bytes.IndexByte(value, '%') < 0 {
 		return value
@@ -270,7 +270,7 @@ func unescaped(value []byte) []byte {
 	return value
 }
 
-// unknown says what a route knows, to a client that asked for something else.
+// unknown returns the reason for refusing an unknown parameter. It lists the parameters of the route.
 func (p Params) unknown() string {
 	var listed []string
 	for _, q := range names {

@@ -45,8 +45,8 @@ func parseInstant(name string, raw []byte, r rounding) (seconds int64, reason st
 	}
 }
 
-// plusAsMeant returns an instant of a query in which plus signs are spaces, as encoders write these,
-// but for one that leads an offset, as people type it.
+// plusAsMeant decodes the plus signs of an instant in a query. They become spaces, as URL encoders mean them, except for the sign
+// of a UTC offset, which people type unescaped.
 func plusAsMeant(raw []byte) []byte {
 	text := bytes.Clone(raw)
 	for i, b := range text {

@@ -1,5 +1,5 @@
-// Package rejected counts the records that a server rejects, for its operators: shippers look only at the status of a
-// reply, which is 200 if any record was good.
+// Package rejected counts the records that a server rejects, in a [Log], for metrics and findings. Operators need these counts
+// because log shippers look only at the status of a reply, which is 200 if any record was good.
 package rejected
 
 import (

@@ -1,5 +1,5 @@
-// Package representation answers many requests with one body, in the forms in which it may be asked for: with an
-// entity tag, and compressed (RFC 9110, sections 8.8.3 and 12.5.3).
+// Package representation serves one reply body to many requests, with an entity tag, and compressed if the client accepts that
+// (RFC 9110, sections 8.8.3 and 12.5.3). [New] prepares a body, and [Body.Reply] sends it.
 package representation
 
 import (
@@ -23,7 +23,7 @@ type Body struct {
 	Plain  []byte
 	Fields []byte // of the header of a reply with Plain, as [Body.Reply] sets them
 
-	tag       string // strong, with its quotes: the same bytes have the same on every node
+	tag       string // strong, with its quotes; equal bodies have equal tags on every node
 	zip       sync.Once
 	zipped    []byte
 	zippedTag string
@@ -52,7 +52,7 @@ type Last struct {
 
 // Of returns the representation of a body, which nobody may change.
 func (l *Last) Of(body []byte) *Body {
-	// The last one keeps its body alive: the same place is the same body.
+	// The cached representation keeps its body alive, so the same address means the same body.
 	if r := l.last.Load(); r != nil && len(r.Plain) == len(body) && len(body) > 0 && &r.Plain[0] == &body[0] {
 		return r
 	}
@@ -61,7 +61,7 @@ func (l *Last) Of(body []byte) *Body {
 	return r
 }
 
-// Reply answers with the body, or that the client has it.
+// Reply answers with the body, or with 304 if the client already has it.
 func (r *Body) Reply(ctx *fasthttp.RequestCtx, contentType []byte) {
 	header := &ctx.Response.Header
 	header.Set(fasthttp.HeaderVary, vary)

@@ -1,7 +1,7 @@
-// Package room shares a bounded resource among requests: slots, or the bytes of a queue.
+// Package room provides [Room], a weighted semaphore for a bounded resource of requests: slots, or the bytes of a queue.
 //
-// Requests wait in the order of their arrival. Those that have begun their work go before all others, so new work
-// begins only with what the work in progress leaves over.
+// Requests wait in the order of their arrival. Requests that have begun their work go before all others, so new work begins only
+// with what the work in progress leaves over.
 package room
 
 import (

@@ -1,4 +1,5 @@
-// Package traffic has the metrics of an HTTP server: its requests by route and status, their times, and its connections.
+// Package traffic collects the Prometheus metrics of an HTTP server: its requests by route and status, their durations, and its
+// connections. Call [Metrics.Observe] for each request.
 package traffic
 
 import (

@@ -1,4 +1,5 @@
-// Package written counts the memberships that a server has been asked to write, by what became of them.
+// Package written counts the membership writes that a server has received, by their outcome, for the Prometheus metrics. See
+// [Counters].
 package written
 
 import (

@@ -1,4 +1,5 @@
-// Package limits finds out how much memory and how many files a node may use.
+// Package limits finds out how much memory a node may use ([ReadMemory]), and how many connections its limit of open files allows
+// ([Connections]).
 package limits
 
 import (
@@ -36,7 +37,7 @@ func (m Memory) InForce() int64 { return lower(cmp.Or(m.configured, m.high), m.h
 
 func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
-// A machine's memory is low when both a small share of it is free and little for the node: a large machine that other
+// A machine's memory is low when both a small fraction of it is free and that is little for the node: a large machine that other
 // programs have nearly filled may still hold all that the node needs.
 const (
 	machineFreeShare = 0.15

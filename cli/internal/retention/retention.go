@@ -1,4 +1,5 @@
-// Package retention keeps the latest scheduled backups of a cluster, in a directory or in a folder of S3.
+// Package retention keeps the latest scheduled backups of a cluster, in a directory or in a folder of S3. [Place.Add] writes a
+// backup and removes the oldest.
 package retention
 
 import (
@@ -104,7 +105,8 @@ func (f folder) list(ctx context.Context) (keys []string, err error) {
 	return keys, err
 }
 
-// prune leaves alone what is newer than the backup just written, so two nodes that write at once cannot remove both.
+// prune removes the oldest backups. It leaves those that are newer than the backup just written, so two nodes that write at once
+// cannot remove each other's.
 func (f folder) prune(ctx context.Context, written string, keep int) error {
 	keys, err := f.list(ctx)
 	older, _ := slices.BinarySearch(keys, written)

@@ -1,5 +1,5 @@
-// Package supervise keeps the processes of `headcount dev` running: it starts a node or the private PostgreSQL again
-// when that fails, and says so.
+// Package supervise keeps the processes of `headcount dev` running: it starts a node or the private PostgreSQL again when that
+// fails, and reports the restart.
 package supervise
 
 import (

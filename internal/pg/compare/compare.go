@@ -31,7 +31,7 @@ const PageRows = 10_000
 const (
 	roundPause = time.Second
 	restMax    = 10 * time.Second // or a step that has waited out a fault would be followed by minutes of rest
-	yieldMax   = time.Minute      // so that it also ends where it is always busy
+	yieldMax   = time.Minute      // so that a comparison also ends on a node that is always busy
 )
 
 // Row is a membership. Its expiry is in Unix seconds.
@@ -42,14 +42,14 @@ type Row struct {
 
 // Table has one row for each membership.
 type Table interface {
-	// Next returns the next rows in the order of their IDs, and none at the end. They need not be of one snapshot.
+	// Next returns the next rows in the order of their IDs, and no rows at the end. They need not be of one snapshot.
 	Next(context.Context) ([]Row, error)
 	Begin(context.Context) (Snapshot, error)
 }
 
 // Snapshot is a table at one instant.
 type Snapshot interface {
-	// Cursors returns, by shard, up to which entry it has the cluster's logs; nil if the cluster does not write it.
+	// Cursors returns, by shard, up to which entry the snapshot has the cluster's logs; nil if the cluster does not write it.
 	Cursors() []uint64
 	Rows(ctx context.Context, ids []string) ([]Row, error)
 	// Counts counts the rows of each segment that expire after an instant.
@@ -57,7 +57,7 @@ type Snapshot interface {
 	Close()
 }
 
-// Cluster is the other side.
+// Cluster is the cluster with which a [Table] is compared.
 type Cluster interface {
 	// Rows returns the memberships of up to 1,000 users. If latest is set, they include all acknowledged writes.
 	Rows(ctx context.Context, ids []string, latest bool) ([]Row, error)
@@ -98,8 +98,8 @@ type Options struct {
 	Rounds    int              // that a difference must last, a second apart
 	Wait      time.Duration    // for a failure to pass, and for the counts to be decided
 	Transient func(error) bool // says which failures may pass
-	Rest      int              // how many times as long as it works it pauses, up to restMax
-	Busy      func() bool      // while it says so, each attempt at a step waits, up to yieldMax; nil: never
+	Rest      int              // the pauses last this many times as long as the work, up to restMax
+	Busy      func() bool      // while it returns true, each attempt at a step waits, up to yieldMax; nil: never
 
 	// KeepWaiting is asked after each round that leaves only segments whose emptying or replacement the table still lacks.
 	// If it says no, they stay undecided. nil always says yes.
@@ -111,7 +111,7 @@ type Result struct {
 	At       int64 // see [Census.At]
 	Segments map[string]*Segment
 	Rows     int          // that differ, at least: once a segment has some, the rest of it is passed over
-	Examples []Difference // the first of them
+	Examples []Difference // the first rows that differ
 
 	Read, Expired int64 // all rows of the table, and those of them that end by At; 0 with [Options.CountsOnly]
 }
@@ -139,7 +139,7 @@ type Difference struct {
 	Cluster int64
 }
 
-// Titles returns those with one of some verdicts, sorted.
+// Titles returns the sorted titles of the segments that have one of the verdicts.
 func (r Result) Titles(verdicts ...Verdict) (titles []string) {
 	for title, s := range r.Segments {
 		if slices.Contains(verdicts, s.Verdict) {

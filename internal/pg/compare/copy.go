@@ -14,7 +14,7 @@ import (
 
 // Copy is the table users of a cluster's own database. Each page of it is a short transaction.
 type Copy struct {
-	Start       func(context.Context) (pgx.Tx, error) // begins one with a snapshot
+	Start       func(context.Context) (pgx.Tx, error) // begins a transaction with a snapshot
 	Incarnation string
 
 	last     *Row   // that Next has returned

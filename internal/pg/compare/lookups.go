@@ -14,7 +14,7 @@ const lookupUsers = 1000
 type Lookups struct {
 	Rows func(ctx context.Context, ids []string, latest bool) ([]Row, error) // see [Cluster]
 
-	halved int // requests have lookupUsers>>halved users: fewer while those are in many segments
+	halved int // requests have lookupUsers>>halved users: fewer while users are in many segments
 }
 
 // Each calls visit for each membership of some users, whose IDs are in order. An invalid ID has none.

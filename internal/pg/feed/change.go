@@ -34,8 +34,8 @@ type Query struct {
 	Since  int64  // only events of this time or later
 	Change string // only events with this [Change.Change]; "": all
 	Newest bool   // go back from the latest event, or from After. Such a cursor is never gone
-	// Discreet leaves out those who were erased later, for a reader that looks at events and does not apply them all in
-	// order. It gets erasures only by asking for them with Change.
+	// Discreet leaves out the events of users who were erased later. It is for a reader that looks at events and does not apply
+	// them all in order. Such a reader gets erasures only by asking for them with Change.
 	Discreet bool
 	// Least, unless nil, refuses a snapshot that is behind it or has a gap, as one of a promoted standby may be.
 	Least pglayout.Progress

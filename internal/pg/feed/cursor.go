@@ -9,13 +9,13 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// place is that of an event.
+// place is the position of an event in the feed.
 type place struct{ stamp, number int64 }
 
 func (p place) String() string { return fmt.Sprintf("%014x-%012x", p.stamp, p.number) }
 
-// cursor is a place, and up to which numbers purged erasures and resumed watches are no loss to its reader: it began
-// later, and has seen nothing from before them.
+// cursor is a reader's place in the feed. It also has the event numbers up to which purged erasures and resumed watches are no
+// loss to the reader, which began later and has seen nothing from before them.
 type cursor struct {
 	place
 	purged, resumed int64

@@ -22,7 +22,7 @@ const (
 // Options of [Open].
 type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
-	Seat    *seat.Keeper                // nil: the database is anybody's
+	Seat    *seat.Keeper                // nil: any cluster may use the database
 	Keep    time.Duration               // how long events are kept; default 7 days
 	Dir     string                      // takes the list of a segment's members while they are seeded
 	Budget  *pgurl.Budget               // see [pgurl.PoolOptions]
@@ -33,7 +33,7 @@ type Options struct {
 type Cluster interface {
 	// Facts returns what the node knows now.
 	Facts() Facts
-	// Sync waits until that includes all that the cluster has decided.
+	// Sync waits until Facts includes all that the cluster has decided.
 	Sync(context.Context) error
 	// Oldest returns the time of the first acknowledged write that a database lacks, or math.MaxInt64.
 	Oldest(context.Context, pglayout.Progress) (int64, error)
@@ -41,14 +41,14 @@ type Cluster interface {
 	Advance(context.Context, time.Duration) error
 }
 
-// Facts are those of a cluster. Times are in seconds.
+// Facts is what a node knows about its cluster. Times are in seconds.
 type Facts struct {
 	Name, Incarnation   string
 	Owners              []string         // see [pglayout.Guard]
 	Watches             map[string]int64 // since when, by title; never written
 	Bucket, PurgeWithin int64
 	Now                 int64
-	Certain             bool // of Now
+	Certain             bool // Now can be trusted
 
 	// Stamp is a clock in microseconds that is kept ahead of the stamps of all events. It is 0 while older nodes take part.
 	Stamp int64
@@ -59,7 +59,7 @@ type Facts struct {
 	SparesWatches bool
 }
 
-// Feed is a node's access to the feed, by connections that are not those of the copy. Any goroutine may use it.
+// Feed is a node's access to the feed, through connections that are separate from the copy's. Any goroutine may use it.
 type Feed struct {
 	// Cluster is set once, before any use. Without it, flushes follow the watches that the database has.
 	Cluster Cluster
@@ -74,7 +74,7 @@ type Feed struct {
 	events   atomic.Uint64 // that this node's keepers have seen added
 }
 
-// Open does not connect, so PostgreSQL need not be up.
+// Open returns the feed of the database at url. It does not connect, so PostgreSQL need not be up.
 func Open(url string, o Options) (_ *Feed, err error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: statementMax}
 	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
@@ -93,7 +93,7 @@ func Open(url string, o Options) (_ *Feed, err error) {
 	return f, nil
 }
 
-// Facts returns the cluster's, or only this machine's time if there is none.
+// Facts returns the cluster's facts. Without a Cluster, they have only this machine's time.
 func (f *Feed) Facts() Facts {
 	if f.Cluster == nil {
 		return Facts{Now: time.Now().Unix()}
@@ -101,7 +101,7 @@ func (f *Feed) Facts() Facts {
 	return f.Cluster.Facts()
 }
 
-// Guard is that of [pgurl.PoolOptions].
+// Guard returns the statements with which each transaction begins: see [pgurl.PoolOptions].
 func (f *Feed) Guard() string { return pglayout.Guard(f.Facts().Owners) + f.o.Seat.Guard() }
 
 // Close waits for the connections that are in use.

@@ -23,7 +23,7 @@ const (
 	horizonMargin = 2
 )
 
-// keeper does what no write causes. One node runs it, but a second does no harm.
+// keeper does the feed's background work: see [Feed.Keep]. One node runs it, but a second does no harm.
 type keeper struct {
 	*Feed
 	chores   []*chore
@@ -34,7 +34,7 @@ type keeper struct {
 	looked, tidied time.Time // each belongs to one chore
 }
 
-// chore is done again and again, beside the others.
+// chore is a task of the keeper that is repeated, concurrently with the other chores.
 type chore struct {
 	name string
 	do   func(context.Context) error
@@ -127,7 +127,7 @@ func (k *keeper) follow(ctx context.Context) error {
 	if !have.fit(facts) {
 		return k.Align(ctx)
 	}
-	// Another node's stamps may be a little ahead of this one's. Following those would move them further ahead too.
+	// Another node's stamps may be a little ahead of this one's. Following those stamps would move them further ahead too.
 	if s := have.state; facts.Stamp != 0 && max(s.clock, s.stamp-lateAfter.Microseconds()) > facts.Stamp {
 		return k.Cluster.Advance(ctx, time.Duration(max(s.clock, s.stamp)-facts.Stamp)*time.Microsecond)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/VictoriaMetrics/metrics"
 )
 
-// WriteMetrics appends those of the feed in the Prometheus text format.
+// WriteMetrics writes the feed's metrics in the Prometheus text format.
 func (f *Feed) WriteMetrics(w io.Writer) {
 	facts := f.Facts()
 	metrics.WriteGaugeUint64(w, "headcount_feed_watches", uint64(len(facts.Watches)))

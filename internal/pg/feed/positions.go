@@ -9,7 +9,7 @@ import (
 // Anew is the position of a webhook that has had nothing from this cluster since it was restored. [Feed.Read] refuses it.
 const Anew = "anew"
 
-// SQLResetWebhooks gives them a position that [Feed.Read] refuses.
+// SQLResetWebhooks gives all webhooks a position that [Feed.Read] refuses.
 const SQLResetWebhooks = `UPDATE headcount_webhooks SET after = 'lost'`
 
 // positionKey gives a cluster that was restored positions of its own: the database may have gone back with it.

@@ -78,7 +78,7 @@ func (f *Feed) require(ctx context.Context, tx pgx.Tx, least pglayout.Progress) 
 }
 
 const (
-	// No index serves coalesce, so that of the numbers is used.
+	// No index serves coalesce, so the planner uses the index of the event numbers.
 	sqlPage = `
 SELECT stamp, number, stored, at, id, segment, what FROM headcount_changes AS c
 WHERE number > $3 AND number <= $4 AND coalesce(id, '') <> '' AND ` + sqlChosen + ` AND at >= $6

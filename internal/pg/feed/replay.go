@@ -54,7 +54,7 @@ type membership struct {
 type Replay struct {
 	watches Watches
 	state   state
-	users   map[string][]*membership // those who are erased
+	users   map[string][]*membership // the users who are erased
 	keys    map[key]*membership
 	all     []*membership // the values of keys
 	last    Step
@@ -194,7 +194,7 @@ func (r *Replay) Record(steps []Step, now int64) *Recording {
 	}
 }
 
-// events are those of one flush, by column.
+// events are the events of one flush, by column.
 type events struct {
 	*Replay
 	ids, segments, whats []string

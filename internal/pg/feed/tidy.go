@@ -52,7 +52,7 @@ WITH old AS (DELETE FROM headcount_change_days AS d WHERE at <= $1 AND at < (SEL
 SELECT true`
 )
 
-// tidy works in rounds, so that a reader has time to get away from the oldest events.
+// tidy deletes what is old. It works in rounds, so that a reader has time to get away from the oldest events.
 func (k *keeper) tidy(ctx context.Context) error {
 	c := k.Cluster.Facts()
 	margin := min(c.PurgeWithin/2, 3600)

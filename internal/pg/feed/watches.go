@@ -11,7 +11,7 @@ import (
 	"headcount/internal/wait"
 )
 
-// Watches are the watched segments as the database has them. The cluster's document decides, and they follow.
+// Watches are the watched segments as the database has them. The cluster's document decides, and the database follows.
 type Watches struct {
 	Revision int64            // 0: nothing was ever watched
 	numbers  map[string]int64 // by title
@@ -21,7 +21,7 @@ type Watches struct {
 // Has reports whether a segment is watched.
 func (w Watches) Has(title string) bool { return w.numbers[title] != 0 }
 
-// ReadWatches needs a snapshot, or the lock of [Feed.Align].
+// ReadWatches reads the watches from the database. The transaction needs a snapshot, or the lock of [Feed.Align].
 func ReadWatches(ctx context.Context, tx pgx.Tx) (Watches, error) {
 	s, err := readState(ctx, tx)
 	if err != nil || s.revision == 0 {
@@ -59,12 +59,12 @@ func (w Watches) unwanted(c Facts) []string {
 	return missing(w.numbers, c.Watches)
 }
 
-// areInherited: the cluster was restored or created since they last changed.
+// areInherited reports whether the cluster was restored or created since the watches last changed.
 func (w Watches) areInherited(c Facts) bool {
 	return w.Revision != 0 && w.state.incarnation != c.Incarnation
 }
 
-// areAhead: timers have gone off at a time in the future, which the cluster has left again.
+// areAhead reports whether timers have gone off at a time that is now in the future, because the cluster's time went back.
 func (w Watches) areAhead(c Facts) bool {
 	return c.Certain && w.state.horizon > c.Now+int64(lateAfter.Seconds())
 }
@@ -78,7 +78,7 @@ func missing(these, from map[string]int64) (titles []string) {
 	return titles
 }
 
-// ErrUnfit is about a database in which the feed would stop the copy.
+// ErrUnfit is the error for a database in which the feed would stop the copy.
 var ErrUnfit = errors.New("the feed needs a database with the encoding UTF8, and all privileges on its tables: see docs/POSTGRES_SETUP.md")
 
 const sqlIsFit = `

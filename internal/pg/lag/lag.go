@@ -1,8 +1,9 @@
-// Package lag has the rule that keeps a sender close to the copy in PostgreSQL. An import and postgres.lag_max share it.
+// Package lag limits how far a sender of writes may be ahead of the copy in PostgreSQL. Imports and postgres.lag_max both use it:
+// a sender notes its writes in a [Window], and waits while [Window.IsAhead] is true.
 //
-// The age of the oldest write that the copy lacks is not enough: by the time that it shows, a sender that is five times
-// as fast has queued five times the limit. So the rule also bounds the records, by the rate at which the copy takes them.
-// Each sender measures its own share of that rate, so senders need not know of each other.
+// The age of the oldest write that the copy lacks is not enough: by the time that it shows, a sender that is five times as fast
+// has queued five times the limit. So the rule also bounds the records, by the rate at which the copy takes them. Each sender
+// measures its own part of that rate, so senders need not know of each other.
 package lag
 
 import "time"
@@ -35,7 +36,7 @@ type Window[V any] struct {
 type Write[V any] struct {
 	Version V
 	sent    int64 // records, up to and with its own
-	lacked  int64 // of those, by the copy at the time
+	lacked  int64 // how many of sent the copy lacked at the time
 	at      time.Time
 }
 

@@ -25,8 +25,8 @@ var ErrReplaced = errors.New("a segment of this list was emptied or replaced whi
 // expirySlack is in seconds. It allows for a replica, or PostgreSQL, whose clock is ahead.
 const expirySlack = 30
 
-// check calls take for those users of a batch whom both their rows and memory put into the audience. Every list gets its
-// users from here. The rows keep their say because a restored cluster may have lost an opt-out that PostgreSQL has.
+// check calls take for the users of a batch whom both their rows and memory put into the audience. Every list gets its users from
+// here. The rows keep their say because a restored cluster may have lost an opt-out that PostgreSQL has.
 func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	held, err := s.holdings(ctx, b)
 	if err != nil {
@@ -84,10 +84,10 @@ func (s *selection) holdings(ctx context.Context, b *batch) (audience.Holdings, 
 	return held, nil
 }
 
-// memberships are those of one user in the segments of an expression.
+// memberships are one user's memberships in the segments of an expression.
 type memberships struct {
 	expiries []int64 // by the number of the title; 0: no member
-	ends     []int64 // those that are not 0
+	ends     []int64 // the expiries that are not 0
 }
 
 func (m *memberships) load(rows []row, counts func(row) bool) {
@@ -100,13 +100,13 @@ func (m *memberships) load(rows []row, counts func(row) bool) {
 	}
 }
 
-// until reports whether the user is among those of a term, and at which expiry that first ends.
+// until reports whether the user is among the users of a term, and at which expiry that first ends.
 func (m *memberships) until(t audience.Term) (end int64, included bool) {
 	includedAfter := func(at int64) bool { return t.Includes(func(title int) bool { return m.expiries[title] > at }) }
 	if !includedAfter(0) {
 		return 0, false
 	}
 	slices.Sort(m.ends)
-	// There is one, because no audience includes users who are in none of its segments.
+	// Such an expiry exists, because no audience includes users who are in none of its segments.
 	return m.ends[slices.IndexFunc(m.ends, func(at int64) bool { return !includedAfter(at) })], true
 }

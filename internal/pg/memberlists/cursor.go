@@ -20,7 +20,7 @@ type cursor struct {
 	sorts   bool
 }
 
-// open prepares no statement, so a connection pooler does not matter.
+// open opens the cursor of a plan. It prepares no statement, so it works through a connection pooler.
 func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 	setUp, sorts := `SAVEPOINT plan`, len(p.sorted) > 0
 	if s.Sizes != nil || !sorts {
@@ -95,7 +95,7 @@ type row struct {
 
 // batch holds the users whose rows are complete, and one more whose rows may go on in the next fetch.
 type batch struct {
-	ids    [][]byte // of the complete ones; parts of text
+	ids    [][]byte // of the complete users; parts of text
 	text   []byte
 	rows   []row
 	starts []int // in rows: of each complete user, and then of the last one

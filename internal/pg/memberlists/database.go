@@ -16,9 +16,9 @@ import (
 	"headcount/internal/wait"
 )
 
-// The bounds of one node. Those of time matter because a snapshot keeps PostgreSQL from renewing rows in place.
+// The bounds of one node. The time limits matter because a snapshot keeps PostgreSQL from renewing rows in place.
 const (
-	pagesMax = 64 // with those that wait
+	pagesMax = 64 // including the pages that wait
 
 	waitMax   = 5 * time.Second  // for the copy; also for a new connection, and for a lock
 	pageMax   = 30 * time.Second // also for a stream to begin
@@ -38,7 +38,7 @@ var (
 		"close the gap as docs/POSTGRES.md says, or take what is there with headcount export")
 )
 
-// Database is a node's connections for lists, which are not those of the copy. Any goroutine may use it.
+// Database is a node's connections for lists, which are separate from the copy's. Any goroutine may use it.
 type Database struct {
 	pool           *pgurl.Pool
 	pages, streams chan struct{} // hold an element for each
@@ -54,7 +54,8 @@ var listing = pgurl.Tx{Snapshot: true, Settings: map[string]string{
 	"idle_in_transaction_session_timeout": strconv.FormatInt(2*stallMax.Milliseconds(), 10),
 }}
 
-// Open does not connect, so PostgreSQL need not be up. budget and guard are those of [pgurl.PoolOptions].
+// Open returns the connections for lists. It does not connect, so PostgreSQL need not be up. For budget and guard, see
+// [pgurl.PoolOptions].
 func Open(url string, budget *pgurl.Budget, guard func() string) (*Database, error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: pageMax}
 	pool, err := pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Budget: budget, Purpose: pgurl.ForLists, IdleMax: time.Minute, Guard: guard})
@@ -85,9 +86,9 @@ type Stage string
 // The stages.
 const (
 	Off         Stage = "off"         // nothing is copied
-	Unavailable Stage = "unavailable" // it cannot be read, or has a gap
+	Unavailable Stage = "unavailable" // the database cannot be read, or has a gap
 	Behind      Stage = "behind"
-	Changing    Stage = "changing" // it has them, except in large segments that are being emptied or replaced
+	Changing    Stage = "changing" // the database has the writes, except in large segments that are being emptied or replaced
 	Copied      Stage = "copied"
 )
 
@@ -124,7 +125,7 @@ type List struct {
 	Differs bool          // PostgreSQL differs from the cluster in one of its segments; the end of a stream may set it
 
 	IDs  []string // of a page
-	More bool     // there are users after them
+	More bool     // there are more users after IDs
 
 	stream *stream
 }

@@ -11,7 +11,7 @@ import (
 	"headcount/internal/pg/pgurl"
 )
 
-// Drafts returns the titles of those that have rows or chunks.
+// Drafts returns the titles of the drafts that have rows or chunks in the database.
 func (db *Database) Drafts(ctx context.Context) ([]string, error) {
 	tx, err := db.Start(ctx)
 	if err != nil {

@@ -41,7 +41,7 @@ type View struct {
 
 	Memory Memory // nil: PostgreSQL alone decides
 
-	// Only [Database.List] needs these.
+	// Only [Database.List] needs these fields.
 	Auditor Auditor
 	Age     time.Duration // see [List]
 	Differs bool

@@ -16,7 +16,7 @@ import (
 // was imported a minute ago, so the choice is made here.
 type plan struct {
 	walked, sorted []string      // titles
-	lookUp         bool          // those only cover the audience: each of their users is looked up in all segments
+	lookUp         bool          // these titles only cover the audience: each of their users is looked up in all segments
 	cost           time.Duration // of a plan for all users
 }
 
@@ -52,7 +52,7 @@ func (s *selection) planAll() plan {
 func (s *selection) planPage() plan {
 	cover := s.cover()
 	p := plan{lookUp: len(cover) < len(s.Expr.Titles)}
-	span := float64(s.Limit) / float64(s.rowsOf(cover)+1) // the page's share of the table
+	span := float64(s.Limit) / float64(s.rowsOf(cover)+1) // the page's fraction of the table
 	for _, title := range cover {
 		size := float64(s.Sizes[title])
 		if share := span + 1/(size+1); share < 1 && share*float64(s.Memberships)*float64(walkCost) < size*float64(sortCost) {

@@ -12,7 +12,7 @@ import (
 // Remains is what the database has of some users who were erased.
 type Remains struct {
 	Stage    Stage    `json:"stage"`
-	IDs      []string `json:"remaining,omitempty"` // of those with rows in users or quarantine; only with Copied
+	IDs      []string `json:"remaining,omitempty"` // of the users with rows in users or quarantine; only with Copied
 	PurgedBy int64    `json:"purgedBy,omitempty"`  // when their IDs will have left all files, in Unix seconds; 0: not known yet
 }
 

@@ -8,7 +8,7 @@ import (
 	"headcount/internal/audience"
 )
 
-// Auditor tells the lag of the copy from a difference, and keeps track of the latter.
+// Auditor distinguishes the lag of the copy from a real difference, and keeps track of the differences.
 type Auditor interface {
 	// Pending returns an element for each title of the expression, or nil if rowsMax records of the outboxes do not tell.
 	Pending(ctx context.Context, horizon int64, rowsMax int) ([]audience.Pending, error)

@@ -20,14 +20,14 @@ type Job struct {
 	Steps   int      `json:"steps"`   // of the entry that are done
 	Through uint64   `json:"through"` // up to here, the database has its writes; 0 until all steps are done
 
-	// Parents says that it has no steps, and stands for the jobs of the shards that this one was split from. It is the first.
+	// Parents marks a job without steps that stands for the jobs of the shards that this shard was split from. It comes first.
 	Parents bool `json:"parents,omitempty"`
 }
 
-// ParentsEntry is that of a job with Parents. A child's own entries come after that of its split.
+// ParentsEntry is the entry of a job that has Parents set. A child shard's own entries come after the entry of its split.
 const ParentsEntry = 1
 
-// AwaitsParents reports whether the jobs of other shards may still write this one's users.
+// AwaitsParents reports whether the jobs of other shards may still write this shard's users.
 func (a Aside) AwaitsParents() bool {
 	return len(a.Jobs) > 0 && a.Jobs[0].Parents && a.Jobs[0].Through == 0
 }
@@ -48,7 +48,7 @@ func ParseAside(c Cursor, text *string) (a Aside, _ error) {
 	return a, nil
 }
 
-// Cursor returns the one that goes with a.
+// Cursor returns the cursor that is stored together with a.
 func (a Aside) Cursor() Cursor {
 	if len(a.Jobs) == 0 {
 		return Cursor(a.Through)
@@ -66,7 +66,7 @@ func (a Aside) Owner(entry uint64, title string) uint64 {
 	return 0
 }
 
-// Until returns a as a log would have it that ends at an index, without the jobs that are done then.
+// Until returns a as it would be if the log ended at an index. It leaves out the jobs that are done by then.
 func (a Aside) Until(index uint64) Aside {
 	a.Through = min(a.Through, index)
 	a.Jobs = slices.DeleteFunc(slices.Clone(a.Jobs), func(j Job) bool { return j.Entry > a.Through || j.Through >= a.Through })

@@ -25,8 +25,8 @@ type Progress map[uint32]Position
 
 // Position is how far a snapshot has a log. Its indexes differ while a large segment is being changed.
 type Position struct {
-	Done     uint64    // it has everything up to here
-	Begun    uint64    // and nothing after this, but for later expiries of unexpired rows
+	Done     uint64    // the snapshot has everything up to here
+	Begun    uint64    // it has nothing after this, except later expiries of unexpired rows
 	Through  uint64    `json:",omitempty"` // it has all but the segments Held up to here, if this is after Done
 	Held     []string  `json:"-" codec:"-"`
 	Moved    time.Time `json:"-" codec:"-"` // by the last flush, which may have been a piece of an entry
@@ -45,15 +45,16 @@ func (p Progress) Held() (titles []string) {
 }
 
 const (
-	// SQLNoteGap takes an incarnation, a shard and an index. It leaves a row whose shard is -1 minus that one. The table
-	// of the cursors takes it because every schema has that, and every node may write there. Earlier releases pass it over.
+	// SQLNoteGap takes an incarnation, a shard and an index. It leaves a row whose shard is -1 minus the given shard. The row is
+	// in the table of the cursors because every schema has that table, and every node may write there. Earlier releases pass it
+	// over.
 	SQLNoteGap = `
 INSERT INTO headcount_cursor (incarnation, shard, index) VALUES ($1, -1 - $2::integer, $3)
 ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_at = now()`
 
-	// SQLNoteResync takes the same. What a resync loads is in no outbox, so a database that goes back to before it has a
-	// gap. The cursors do not show that: they may be those of a log that the cluster has lost. This row does. It is older
-	// than any cursor, so nobody takes its incarnation for the latest.
+	// SQLNoteResync takes the same arguments as [SQLNoteGap]. What a resync loads is in no outbox, so a database that goes back
+	// to before it has a gap. The cursors do not show that: they may be those of a log that the cluster has lost. This row does.
+	// It is older than any cursor, so nobody takes its incarnation for the latest.
 	SQLNoteResync = `
 INSERT INTO headcount_cursor VALUES ($1::text || ' resynced', $2::integer, $3, 'epoch')
 ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index`
@@ -116,14 +117,15 @@ func CloseGaps(ctx context.Context, tx pgx.Tx, ids []string) (closed int64, _ er
 	return tag.RowsAffected(), err
 }
 
-// LastIncarnation returns that of the cluster which has copied last, or "". Earlier ones may have left their cursors anywhere.
+// LastIncarnation returns the incarnation of the cluster that has copied last, or "". Earlier incarnations may have left their
+// cursors anywhere.
 func LastIncarnation(ctx context.Context, tx pgx.Tx) (incarnation string, err error) {
 	const sql = `SELECT coalesce((SELECT incarnation FROM headcount_cursor WHERE NOT ` + sqlIsSeat + ` ORDER BY updated_at DESC LIMIT 1), '')`
 	err = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec).Scan(&incarnation)
 	return incarnation, err
 }
 
-// Privilege reports whether the database has the table of the cursors, and whether the role has a privilege on that.
+// Privilege reports whether the database has the table of the cursors, and whether the role has a privilege on that table.
 func Privilege(ctx context.Context, tx pgx.Tx, name string) (exists, granted bool, err error) {
 	const sql = `SELECT t IS NOT NULL, coalesce(has_table_privilege(t, $1::text), false) FROM to_regclass('headcount_cursor') AS t`
 	err = tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, name).Scan(&exists, &granted)

@@ -1,9 +1,9 @@
 package pglayout
 
-// Cursor is how much of a shard's log the database has. A positive one is an index: all entries up to it are there.
-// A negative one is in the middle of an entry that changes whole segments. It has the entry's index,
-// and in the lowest stepBits how many of its steps are done. With that in the same number, one
-// compare-and-set fences the steps too, and nodes of the first version can use the table meanwhile.
+// Cursor is how much of a shard's log the database has. A positive cursor is an index: all entries up to it are there. A negative
+// cursor is in the middle of an entry that changes whole segments. It has the entry's index, and in the lowest stepBits how many
+// of its steps are done. With that in the same number, one compare-and-set fences the steps too, and nodes of the first version
+// can use the table meanwhile.
 type Cursor int64
 
 const stepBits = 16 // an entry is too small for more steps

@@ -34,7 +34,7 @@ var (
 	sqlRaiseForeign = `SELECT ` + pgurl.Raise(stateForeign,
 		`'this is not the database that the cluster has copied to, so nothing is written there: see headcount status'`)
 
-	// This is a statement of its own, because those that read the tables cannot be parsed without them.
+	// This is a statement of its own, because the statements that read the tables cannot be parsed without them.
 	sqlRequireTables = sqlRaiseForeign + ` WHERE to_regclass('headcount_schema') IS NULL OR to_regclass('headcount_cursor') IS NULL`
 
 	sqlRequireOwner = sqlRaiseForeign + `

@@ -10,15 +10,15 @@ import (
 
 // Ledger has, by title, the segments that were lately emptied or replaced.
 //
-// Each shard copies such a change by itself, so the database has half of it for a while, and for good if the logs are lost
-// then. The transaction that changes the rows therefore leaves a receipt, which says for what share of all users it has done
-// so. The change is whole once the shares add up to one. That needs no knowledge of the cluster that wrote them.
+// Each shard copies such a change by itself, so the database has half of it for a while, and for good if the logs are lost then.
+// The transaction that changes the rows therefore leaves a receipt, which says for what fraction of all users it has done so. The
+// change is whole once the fractions add up to one. That needs no knowledge of the cluster that wrote them.
 //
 // Receipts are rows in the table of the cursors, for the reason given at [SQLNoteGap], and seem older than any cursor. The
 // cluster deletes them within seconds, unless the change stays incomplete.
 type Ledger map[string]Receipts
 
-// Receipts are those of one segment, the latest first. A shard has at most one.
+// Receipts are the receipts of one segment, the latest first. A shard has at most one.
 type Receipts []Receipt
 
 // Receipt is the last change of a segment in one shard.
@@ -98,7 +98,7 @@ func (l Ledger) Incomplete() (titles []string) {
 	return titles
 }
 
-// DropReceipts deletes those that have not changed since they were read.
+// DropReceipts deletes the receipts that have not changed since they were read.
 func DropReceipts(ctx context.Context, tx pgx.Tx, receipts []Receipt) error {
 	var ids []string
 	for _, r := range receipts {

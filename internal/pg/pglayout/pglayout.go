@@ -1,8 +1,9 @@
-// Package pglayout says how the table users is indexed, and how far it is written, for those who read and write it.
+// Package pglayout describes how the table users is indexed, and how much of the cluster's logs it has. Both the readers and the
+// writers of the table use it.
 //
-// How far is in the table headcount_cursor: a [Cursor] for each shard, and a row for each gap. Package pgsink moves the
-// cursors. Everybody else learns from [ReadCopy] whether a snapshot is whole, and as of when. [Guard] keeps all of
-// them away from a database that is being restored, or is not the cluster's.
+// The progress is in the table headcount_cursor: a [Cursor] for each shard, and a row for each gap. Package pgsink moves the
+// cursors. Everybody else learns from [ReadCopy] whether a snapshot is whole, and as of when. [Guard] keeps all of them away from
+// a database that is being restored, or is not the cluster's.
 //
 // PostgreSQL updates a row without touching any index only if no indexed column changes. So the table is not indexed by
 // the expiry, but by the column expires_by, which is up to four weeks later. It changes only when a renewal passes it,
@@ -29,15 +30,15 @@ const (
 	OldIndex = "users_segment_day"
 )
 
-// First returns the SQL that computes the column of a new row from that of its expiry in Unix seconds. It is a midnight
-// two weeks later, so the new rows of a segment go to one place in the index.
+// First returns the SQL that computes expires_by for a new row, from the SQL of its expiry in Unix seconds. It is a midnight two
+// weeks later, so the new rows of a segment go to one place in the index.
 func First(seconds string) string {
 	return fmt.Sprintf(`to_timestamp(least(%[1]s - %[1]s %% 86400 + 15 * 86400, %[2]d))`, seconds, int64(record.Never))
 }
 
-// Next returns the SQL that computes the column of a row whose expiry has passed it: the end of a period of four weeks. Each user's periods
-// begin on one of 28 days, so the same share of the rows moves in the index every day. Readers rely on [Close] only, so
-// it does not matter that another server may hash differently.
+// Next returns the SQL that computes expires_by for a row whose expiry has passed it: the end of a period of four weeks. Each
+// user's periods begin on one of 28 days, so the same fraction of the rows moves in the index every day. Readers rely on [Close]
+// only, so it does not matter that another server may hash differently.
 func Next(row string) string {
 	seconds := `ceil(date_part('epoch', ` + row + `.expired_segment))::bigint`
 	return fmt.Sprintf(`to_timestamp(least(%[2]s + 2419200 - (%[2]s + (hashtext(%[1]s.id) & 1048575)::bigint * 86400) %% 2419200, %[3]d))`, row, seconds, int64(record.Never))
@@ -59,7 +60,7 @@ func Right(row string) string {
 
 // State is how far the conversion of a table has come.
 type State struct {
-	Column  bool // it may be written
+	Column  bool // the column expires_by may be written
 	Trigger bool // rows that are written are right
 	Checked bool // all rows are right
 	Indexed bool // the index is whole

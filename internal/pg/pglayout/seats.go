@@ -21,7 +21,7 @@ import (
 type Seat struct {
 	Incarnation   string // hexadecimal
 	Cluster, Node string // names without spaces
-	Place         int64  // positive; no two running processes have the same
+	Place         int64  // positive; no two running processes have the same place
 }
 
 func (s Seat) key() string {
@@ -65,7 +65,8 @@ func (s Seat) Renew(ctx context.Context, tx pgx.Tx) (seated bool, err error) {
 	return tag.RowsAffected() > 0, err
 }
 
-// Take adds the seat, in place of one of the same node, and drops those of nodes that are long gone. The transaction must have called [ReadOccupancy].
+// Take adds the seat, in place of an earlier seat of the same node, and drops the seats of nodes that are long gone. The
+// transaction must have called [ReadOccupancy].
 func (s Seat) Take(ctx context.Context, tx pgx.Tx) error {
 	const sql = `
 WITH gone AS (
@@ -79,11 +80,11 @@ ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_a
 
 // Occupancy is who uses a database, as one cluster sees it.
 type Occupancy struct {
-	Seats []Seat // the one that was renewed last comes first
+	Seats []Seat // the seat that was renewed last comes first
 
 	// Latest is the incarnation that has the seats. Without seats, it is the one that has last moved a cursor, or "".
 	Latest    string
-	HasCursor bool // the cluster that looks has one
+	HasCursor bool // the cluster that looks has a cursor
 	HasCopied bool // Latest has copied a write
 
 	Signs    string // change whenever a seat is renewed, or a cursor of another incarnation moves

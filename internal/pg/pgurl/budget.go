@@ -39,7 +39,7 @@ type Budget struct {
 	writerFirstDenied, writerLastDenied time.Time
 }
 
-// NewBudget raises total to [BudgetMin].
+// NewBudget returns a budget of total connections, or of [BudgetMin] if that is more.
 func NewBudget(total int) *Budget { return &Budget{total: max(total, BudgetMin)} }
 
 // Share returns how many connections the pool for a purpose may have.

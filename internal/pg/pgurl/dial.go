@@ -89,7 +89,7 @@ func (s settings) route(attempts []*pgconn.FallbackConfig) error {
 	return nil
 }
 
-// countAttempts counts those over TCP.
+// countAttempts counts the unencrypted attempts over TCP, and the attempts with TLS.
 func countAttempts(attempts []*pgconn.FallbackConfig) (plain, encrypted int) {
 	for _, attempt := range attempts {
 		if attempt.TLSConfig != nil {

@@ -107,7 +107,8 @@ func (s settings) check() error {
 	return errors.Join(refusals...)
 }
 
-// isAboutTLS leaves out the only such setting that a client may give the server.
+// isAboutTLS reports whether a name looks like a TLS parameter. ssl_renegotiation_limit does not count: it is the only such
+// setting that a client may give the server.
 func isAboutTLS(name string) bool {
 	name = strings.ToLower(name)
 	return strings.HasPrefix(name, "ssl") && name != "ssl_renegotiation_limit"

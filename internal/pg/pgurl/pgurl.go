@@ -107,7 +107,7 @@ func parse(address string) (*pgxpool.Config, error) {
 	return config, nil
 }
 
-// translate puts parameters that pgx lacks in terms of those that it has.
+// translate puts parameters that pgx lacks in terms of parameters that it has.
 func (s settings) translate() {
 	if s.get("requiressl") == "1" && s.get("sslmode") == "" {
 		s.set("sslmode", "require")

@@ -16,7 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// Pool is connections with one [Session]. Any goroutine may use it. [Pool.Transact] recovers from a failover by itself.
+// Pool is a pool of connections with one [Session]. Any goroutine may use it. [Pool.Transact] recovers from a failover by itself.
 // Whoever begins a transaction in another way calls [Pool.Recover] or Reset if that fails.
 type Pool struct {
 	*pgxpool.Pool
@@ -26,7 +26,7 @@ type Pool struct {
 	open    *connections
 }
 
-// PoolOptions are those of [OpenPool].
+// PoolOptions are the options of [OpenPool].
 type PoolOptions struct {
 	Limits
 	Budget      *Budget // of the node; nil: an ample one
@@ -36,7 +36,7 @@ type PoolOptions struct {
 	Guard       func() string // returns the statements with which each transaction begins; every semicolon separates two
 }
 
-// OpenPool does not connect, so PostgreSQL need not be up.
+// OpenPool returns a pool for an address. It does not connect, so PostgreSQL need not be up.
 func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	config, err := Parse(address)
 	if err != nil {
@@ -107,7 +107,7 @@ func (p *Pool) Acquire(ctx context.Context) (*pgxpool.Conn, error) {
 	return retryIfTooMany(ctx, p.open.purpose, p.Pool.Acquire)
 }
 
-// BeginTx is for pgx. Others call [Pool.Start].
+// BeginTx begins a transaction for the helpers of pgx. Other callers use [Pool.Start].
 func (p *Pool) BeginTx(ctx context.Context, o pgx.TxOptions) (pgx.Tx, error) {
 	tx, err := retryIfTooMany(ctx, p.open.purpose, func(ctx context.Context) (pgx.Tx, error) { return p.Pool.BeginTx(ctx, o) })
 	return tx, decodeRaised(err)
@@ -129,7 +129,8 @@ func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) err
 	return p.Recover(pgx.BeginTxFunc(ctx, p, p.options(kind), do))
 }
 
-// Discreet returns the text of an error for those who need not know the database's address, user and name. The findings have them.
+// Discreet returns the text of an error for readers who need not know the database's address, user and name. The findings have
+// them.
 func Discreet(err error) string {
 	if errors.As(err, new(*pgconn.ConnectError)) || errors.As(err, new(*net.OpError)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "PostgreSQL cannot be reached, so ask again later"

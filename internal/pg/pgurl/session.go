@@ -28,7 +28,7 @@ type Session struct {
 	connection map[string]string // of a connection that is not pooled
 	ordinary   string            // sets up Tx{}
 
-	// StatementTimeout is that of a transaction with limits; 0: none.
+	// StatementTimeout is the statement timeout of a transaction with limits; 0: none.
 	StatementTimeout time.Duration
 }
 

@@ -22,8 +22,8 @@ type Shortage int
 // The degrees of shortage.
 const (
 	NoShortage Shortage = iota
-	Scarce              // one was denied lately: pools close the connections that they are not using
-	Starved             // a writer keeps being denied one: readers also lose those in use, and get no new ones
+	Scarce              // a connection was denied lately: pools close the connections that they are not using
+	Starved             // a writer keeps being denied: readers also lose the connections in use, and get no new ones
 )
 
 const (
@@ -140,7 +140,7 @@ func (b *Budget) Apply(ctx context.Context, worst Shortage) {
 	}
 }
 
-// connections are the open ones of a pool.
+// connections tracks the open connections of a pool.
 type connections struct {
 	purpose Purpose
 
@@ -151,7 +151,7 @@ type connections struct {
 
 func (c *connections) mustYield() bool { return c.shortage >= Starved && c.purpose.isReader() }
 
-// hasSurplus lets only readers give up their last connection.
+// hasSurplus reports whether the pool should close a connection in a shortage. Only readers give up their last connection.
 func (c *connections) hasSurplus() bool {
 	return c.shortage >= Scarce && (c.purpose.isReader() || len(c.sockets) > 1)
 }

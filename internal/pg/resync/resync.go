@@ -1,5 +1,5 @@
-// Package resync has what the parts of `headcount resync` share. Package node/internal/resync does the work,
-// reads PostgreSQL through a [Database] of package pgsink, and streams its [Progress] through packages api and client.
+// Package resync defines the types that the parts of `headcount resync` have in common. Package node/internal/resync does the
+// work, reads PostgreSQL through a [Database] of package pgsink, and streams its [Progress] through packages api and client.
 package resync
 
 import (
@@ -29,13 +29,13 @@ type Database interface {
 	// Count returns the number of members by title. That is a scan without a result until its end, so another goroutine
 	// calls alive about every second while the database answers.
 	Count(ctx context.Context, at Mark, alive func()) (map[string]int64, error)
-	// Suppressions visits those under the mark's hash key.
+	// Suppressions visits the suppressions that are stored under the mark's hash key.
 	Suppressions(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
 	// Lifted visits the users of whom a suppression was ever lifted, with the end of the one that they have now, or 0.
 	Lifted(ctx context.Context, at Mark, visit func(user fsm.UserHash, until int64) error) error
-	// Members visits those of some segments, in any order. The visitor must not keep title or id.
+	// Members visits the members of some segments, in any order. The visitor must not keep title or id.
 	Members(ctx context.Context, at Mark, titles []string, visit func(title, id []byte, expiry int64) error) error
-	// ForgetGaps is for a cluster that lacks the same writes. It takes [Flaws.GapNotes], and later gaps stay.
+	// ForgetGaps deletes the notes of gaps, for a cluster that lacks the same writes. It takes [Flaws.GapNotes]; later gaps stay.
 	ForgetGaps(ctx context.Context, notes string) error
 	// NoteResync leaves a note by which the copy later knows whether the database has gone back to before a mark.
 	NoteResync(ctx context.Context, at Mark) error

@@ -44,7 +44,8 @@ func (c *contest) isDisplaced(own pglayout.Seat) bool {
 	return c.last.HasCursor && c.last.Latest != own.Incarnation && c.last.HasCopied
 }
 
-// isBarred reports whether the database must not be taken over, even if its owner is still. record is that of the finding.
+// isBarred reports whether the database must not be taken over, even if its owner shows no activity. record is the cluster's
+// record of [finding.PostgresTaken], or nil.
 func (c *contest) isBarred(own pglayout.Seat, record *finding.Record) bool {
 	switch {
 	case record != nil && record.Dismissed && record.Latest >= c.aliveAt:

@@ -19,11 +19,11 @@ import (
 )
 
 const (
-	// lookEvery is how often a node renews its seat, or looks at those of others.
+	// lookEvery is how often a node renews its seat, or looks at the seats of others.
 	lookEvery = time.Second
 	// lookMax ends a look that would wait for ever on a dead network.
 	lookMax = 30 * time.Second
-	// resyncWaitMax is enough to see whether the other cluster is still.
+	// resyncWaitMax is enough to see whether the other cluster shows any activity.
 	resyncWaitMax = 3 * stillLooks * lookEvery
 )
 
@@ -33,9 +33,9 @@ var renewing = pgurl.Tx{Settings: map[string]string{"synchronous_commit": "off",
 
 // Cluster is what a [Keeper] needs of its node.
 type Cluster interface {
-	// Seat returns this node's. It has no incarnation while the node is in no cluster.
+	// Seat returns this node's seat. It has no incarnation while the node is in no cluster.
 	Seat() pglayout.Seat
-	// Places returns those of this node and of the others that it hears, and whether these nodes are a majority.
+	// Places returns the places of this node and of the nodes that it hears, and whether these nodes are a majority.
 	Places() (places []int64, isMajority bool)
 	// MayHaveOlderNodes reports whether a node has not told its place, and may thus move cursors without a seat.
 	MayHaveOlderNodes() bool
@@ -49,7 +49,7 @@ type Cluster interface {
 
 // Keeper keeps a node's seat. Any goroutine may use it.
 type Keeper struct {
-	// Cluster is set once, before any use. Without it, there are no seats, and the database is anybody's.
+	// Cluster is set once, before any use. Without it, there are no seats, and any cluster may use the database.
 	Cluster Cluster
 
 	pool   *pgurl.Pool // whose guard asks for no seat
@@ -69,7 +69,8 @@ func New(pool *pgurl.Pool, logger *slog.Logger) *Keeper {
 	return &Keeper{pool: pool, logger: logger, turn: make(chan struct{}, 1)}
 }
 
-// Guard returns what follows a [pglayout.Guard], with its semicolon.
+// Guard returns the statement that checks the seat, with a leading semicolon so that it can follow a [pglayout.Guard]. It returns
+// "" if there are no seats.
 func (k *Keeper) Guard() string {
 	if k == nil || k.Cluster == nil {
 		return ""
@@ -121,8 +122,8 @@ func (k *Keeper) isDismissed() bool {
 	return record != nil && record.Dismissed
 }
 
-// Insist is [Keeper.Await] for a resync, with which an operator says that the other cluster has ended. So the node takes
-// over if that cluster is still, even if it was seen alive before.
+// Insist is [Keeper.Await] for a resync, with which an operator says that the other cluster has ended. So the node takes over if
+// that cluster shows no activity, even if it was seen alive before.
 func (k *Keeper) Insist(ctx context.Context) error {
 	if k == nil {
 		return nil

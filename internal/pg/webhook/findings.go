@@ -89,7 +89,7 @@ func (s *Set) lag(ctx context.Context, hook config.Webhook) (time.Duration, erro
 	return page.Age, err
 }
 
-// troubles are those of one kind, by the name of the webhook. One goroutine writes each.
+// troubles are the troubles of one kind, by the name of the webhook. Each entry has one writing goroutine.
 type troubles struct{ byName sync.Map }
 
 type trouble struct {
@@ -107,7 +107,7 @@ func (t *troubles) set(name string, since time.Time, what string) {
 	t.byName.Store(name, trouble{since, what})
 }
 
-// extend is set, but keeps the beginning of a trouble that has not ended.
+// extend is like set, but keeps the start time of a trouble that has not ended.
 func (t *troubles) extend(name string, since time.Time, what string) {
 	if old, ok := t.get(name); ok {
 		since = old.since

@@ -92,7 +92,7 @@ func judgeProxy(_ context.Context, proxy *url.URL, _ *http.Request, reply *http.
 	return nil
 }
 
-// header derives the ID from the body, so that all nodes give a batch the same one.
+// header returns the headers of a request. It derives the ID from the body, so that all nodes give a batch the same ID.
 func (s *sender) header(body []byte) http.Header {
 	id := fmt.Sprintf("msg_%.16x", sha256.Sum256(append([]byte(s.hook.Name), body...)))
 	now := strconv.FormatInt(time.Now().Unix(), 10)

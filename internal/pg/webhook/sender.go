@@ -44,7 +44,7 @@ type sender struct {
 	tried   bool   // an attempt has ended
 	reached string // stands in for a position that PostgreSQL does not have yet, or has lost
 	pending int    // events of the batch that is being retried, which must not grow
-	reset   reset  // the latest
+	reset   reset  // the latest reset
 }
 
 // reset takes a webhook from a position that is gone to the end of the feed. A receiver may have acted on an attempt that

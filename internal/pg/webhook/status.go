@@ -15,7 +15,7 @@ type Status struct {
 	State       string `json:"state"`                 // delivering, failing (its receiver), or waiting (for PostgreSQL)
 	LagSeconds  int64  `json:"lagSeconds,omitempty"`  // that its next event has waited
 	Events      uint64 `json:"events"`                // that this process has delivered
-	DeliveredAt int64  `json:"deliveredAt,omitempty"` // the last of them, in Unix seconds
+	DeliveredAt int64  `json:"deliveredAt,omitempty"` // when the last event was delivered, in Unix seconds
 }
 
 // tally is what one process has done for a webhook.
@@ -65,7 +65,7 @@ func (s *Set) Status() (all []Status) {
 	return all
 }
 
-// WriteMetrics appends those of each webhook in the Prometheus text format.
+// WriteMetrics writes the metrics of each webhook in the Prometheus text format.
 func (s *Set) WriteMetrics(w io.Writer) {
 	for _, hook := range s.hooks() {
 		t, labels := s.tallyOf(hook.Name), fmt.Sprintf("{webhook=%q}", hook.Name)

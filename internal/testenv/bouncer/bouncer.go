@@ -1,4 +1,5 @@
-// Package bouncer runs PgBouncer for tests.
+// Package bouncer runs PgBouncer in front of a test's database. Each function returns the URL to connect to, and PgBouncer ends
+// with the test.
 package bouncer
 
 import (

@@ -37,7 +37,7 @@ type Cluster struct {
 	facts feed.Facts
 }
 
-// NewCluster returns one with an empty database.
+// NewCluster returns a cluster with an empty database.
 func NewCluster(t *testing.T, shards int) *Cluster {
 	c := &Cluster{T: t, URL: pgtest.NewDatabase(t), facts: feed.Facts{Incarnation: Incarnation, Bucket: Bucket, PurgeWithin: 86400, Certain: true, Stamp: 1}}
 	for i := range shards {

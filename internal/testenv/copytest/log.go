@@ -1,4 +1,5 @@
-// Package copytest has the cluster's side for tests of the copy to PostgreSQL and of the feed: outboxes, a clock, and a model.
+// Package copytest stands in for a cluster in tests of the copy to PostgreSQL and of the feed. It has outboxes ([Log]), a clock
+// ([Cluster]), and a model of what PostgreSQL must hold ([Memberships]).
 package copytest
 
 import (
@@ -23,7 +24,7 @@ type Log struct {
 	Share      uint64                                        // see Parts
 	Unheard    uint64                                        // the Revision after a Sync
 	revision   atomic.Uint64
-	Older      atomic.Bool  // a node is
+	Older      atomic.Bool  // some node runs an older release
 	InTurn     bool         // not all nodes know large lists
 	Now        atomic.Int64 // the time of new entries
 
@@ -39,7 +40,7 @@ type Log struct {
 	draw    *rand.Rand
 }
 
-// NewLog returns an empty one.
+// NewLog returns an empty log.
 func NewLog(seed uint64) *Log {
 	return &Log{changed: make(chan struct{}), draw: rand.New(rand.NewPCG(seed, seed))}
 }
@@ -106,13 +107,13 @@ func (l *Log) TakesLargeLists() bool { return !l.Older.Load() && !l.InTurn }
 // After implements pgsink.ClusterOutbox.
 func (l *Log) After() map[uint32]uint64 { return l.Parents }
 
-// Parts is that of a node's outbox.
+// Parts returns l.Share, in place of the method Parts of a node's outbox.
 func (l *Log) Parts(uint64) uint64 { return l.Share }
 
-// Revision is that of a node's outbox.
+// Revision stands in for the method Revision of a node's outbox.
 func (l *Log) Revision() uint64 { return l.revision.Load() }
 
-// Sync is that of a node's outbox.
+// Sync stands in for the method Sync of a node's outbox. It sets the revision to Unheard.
 func (l *Log) Sync(context.Context) error {
 	l.revision.Store(l.Unheard)
 	return nil
@@ -121,7 +122,7 @@ func (l *Log) Sync(context.Context) error {
 // Owns implements pgsink.ClusterOutbox.
 func (l *Log) Owns(_ uint64, id []byte) bool { return l.OwnsUser == nil || l.OwnsUser(id) }
 
-// Reach is of a log whose leaders have all acknowledged something.
+// Reach returns the last index, as for a log whose leaders have all acknowledged something.
 func (l *Log) Reach(context.Context) (uint64, error) {
 	l.Lock()
 	defer l.Unlock()
@@ -190,7 +191,7 @@ func (l *Log) IsDrained() bool {
 	return l.acked == l.Last
 }
 
-// HashKey is that of every Log.
+// HashKey is the hash key of every Log.
 var HashKey = [16]byte{0: 0x5e, 15: 0xed}
 
 // HashKey implements pgsink.ClusterOutbox.

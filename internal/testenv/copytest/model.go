@@ -63,7 +63,7 @@ func RequireEqual(t *testing.T, got, want Memberships) {
 	t.FailNow()
 }
 
-// RandomEntry is of a log in which some entries change whole segments.
+// RandomEntry returns the records of a random entry. Some entries change whole segments.
 func RandomEntry(draw *rand.Rand, count int) []fsm.Record {
 	rows := RandomRows(draw, count)
 	for draw.IntN(12) == 0 {
@@ -77,7 +77,7 @@ func RandomEntry(draw *rand.Rand, count int) []fsm.Record {
 	return rows
 }
 
-// Draft is the title of one.
+// Draft is the title of a draft.
 var Draft = draft.ID{}.Title("list")
 
 // SegmentName returns a title. Number 3 is the Draft.
@@ -110,27 +110,27 @@ func RandomRows(draw *rand.Rand, count int) []fsm.Record {
 	return rows
 }
 
-// Put returns such a record.
+// Put returns a record that adds or renews a membership.
 func Put(id, segment string, expiry int64) fsm.Record {
 	return fsm.Record{Op: fsm.OpPut, ID: []byte(id), Segment: []byte(segment), Expiry: expiry}
 }
 
-// Delete returns such a record.
+// Delete returns a record that ends a membership.
 func Delete(id, segment string) fsm.Record {
 	return fsm.Record{Op: fsm.OpDelete, ID: []byte(id), Segment: []byte(segment)}
 }
 
-// Empty returns such a record.
+// Empty returns a record that empties a segment.
 func Empty(segment string) fsm.Record {
 	return fsm.Record{Op: fsm.OpEmpty, Segment: []byte(segment)}
 }
 
-// Replace returns such a record.
+// Replace returns a record that replaces a segment with another.
 func Replace(segment, with string) fsm.Record {
 	return fsm.Record{Op: fsm.OpReplace, Segment: []byte(segment), With: []byte(with)}
 }
 
-// Erase returns such a record.
+// Erase returns a record that erases a user.
 func Erase(id string) fsm.Record { return fsm.Record{Op: fsm.OpErase, ID: []byte(id)} }
 
 // Batch is what an outbox gives of an entry with these rows.
@@ -142,12 +142,12 @@ func Batch(index uint64, rows []fsm.Record) fsm.OutboxBatch {
 	return fsm.OutboxBatch{Index: index, Rows: len(rows), Records: [][]byte{records}, Indexes: []uint64{index}}
 }
 
-// Suppress returns such a record.
+// Suppress returns a record that suppresses a user until an instant.
 func Suppress(id string, until int64) fsm.Record {
 	return fsm.Record{Op: fsm.OpSuppress, ID: []byte(id), Expiry: until}
 }
 
-// Unsuppress returns such a record.
+// Unsuppress returns a record that lifts a user's suppression.
 func Unsuppress(id string) fsm.Record { return fsm.Record{Op: fsm.OpUnsuppress, ID: []byte(id)} }
 
 // Listing returns puts of the users u<from> to u<to>.

@@ -1,4 +1,4 @@
-// Package minio runs MinIO, a server of S3, for tests.
+// Package minio runs MinIO, an S3 server, for tests. [Start] points the environment at it, so such a test cannot be parallel.
 package minio
 
 import (
@@ -28,7 +28,7 @@ import (
 	"headcount/internal/testenv"
 )
 
-// URL is that of the server's one bucket.
+// URL is the URL of the server's only bucket.
 const URL = "s3://" + bucket + "/"
 
 const (
@@ -126,7 +126,7 @@ func installed(t testing.TB) string {
 	return program
 }
 
-// listen takes a port below those of outgoing connections, one of which could take it before MinIO does.
+// listen takes a port below the ports of outgoing connections, one of which could take it before MinIO does.
 func listen(t testing.TB) (listener net.Listener) {
 	var err error
 	for i := range 1000 {
@@ -164,7 +164,7 @@ func (s *Server) Put(t testing.TB, key string, content []byte) {
 	}
 }
 
-// Keys returns the first 1,000 that have a prefix, in order.
+// Keys returns the first 1,000 keys that have a prefix, in order.
 func (s *Server) Keys(t testing.TB, prefix string) (keys []string) {
 	t.Helper()
 	page, err := s.client.ListObjectsV2(t.Context(), &s3.ListObjectsV2Input{Bucket: new(bucket), Prefix: &prefix})

@@ -38,10 +38,10 @@ func NewDatabase(t testing.TB) string {
 	return DatabaseURL(t, name)
 }
 
-// UniqueName returns one for a database or a role.
+// UniqueName returns a random name for a database or a role.
 func UniqueName(prefix string) string { return prefix + strings.ToLower(rand.Text()) }
 
-// DatabaseURL returns that of a database on the shared server.
+// DatabaseURL returns the URL of a database on the shared server.
 func DatabaseURL(t testing.TB, name string) string {
 	t.Helper()
 	u, err := url.Parse(ServerURL())

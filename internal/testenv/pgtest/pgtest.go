@@ -1,4 +1,5 @@
-// Package pgtest gives the tests of a package one real PostgreSQL, and each of them a database of its own.
+// Package pgtest gives the tests of a package one real PostgreSQL, and each of them a database of its own. TestMain calls [Run],
+// and each test calls [NewDatabase].
 package pgtest
 
 import (
@@ -19,7 +20,7 @@ var shared *pglocal.Server
 // ServerURL leads to a database that belongs to no test.
 func ServerURL() string { return shared.URL() }
 
-// Run is for TestMain.
+// Run starts the shared server, runs the tests, and returns their exit status. Call it from TestMain.
 func Run(m *testing.M) int {
 	dir, err := ReachableDir()
 	if err != nil {
@@ -45,10 +46,10 @@ func ReachableDir() (string, error) {
 	return dir, os.Chmod(dir, 0o755)
 }
 
-// Patience is for whatever a test waits for.
+// Patience is how long a test waits for anything.
 const Patience = 60 * time.Second
 
-// Soon returns a context that ends with the Patience.
+// Soon returns a context that ends after [Patience].
 func Soon(t testing.TB) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)

@@ -6,9 +6,9 @@ import "math/rand/v2"
 // default, and more than a second of what PostgreSQL takes, so the later write is neither folded nor without effect.
 const dayGap = 200_000
 
-// Day is the writes of an ordinary day to a skewed population, the same in every run. One draw in ten is a membership of
-// a new user. The others are renewals, of users who are drawn by a power law: the share of the most active x of them is
-// the cube root of x, so 1% get a fifth of the draws. One goroutine uses a Day at a time.
+// Day is the writes of an ordinary day to a skewed population, the same in every run. One draw in ten is a membership of a new
+// user. The others are renewals, of users who are drawn by a power law: the most active fraction x of them gets the cube root of
+// x of the draws, so 1% get a fifth of the draws. One goroutine uses a Day at a time.
 type Day struct {
 	Added   []int64 // by segment: the new memberships that Next has returned
 	Renewed int     // how many different memberships of the population Next has returned
@@ -40,7 +40,7 @@ func (p *Population) Day() *Day {
 	}
 }
 
-// Mix has so many in ten of the further draws be new users.
+// Mix makes tenths in ten of the further draws new users.
 func (d *Day) Mix(tenths int) { d.tenths = tenths }
 
 // Repeat has each further draw written so many times, and no more: a membership is not drawn again until there have been

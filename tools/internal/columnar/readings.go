@@ -41,7 +41,7 @@ func uuidText(b []byte) (string, error) {
 	return string(text[:36]), nil
 }
 
-// integers refuses one that has more bits than its type: some readers cut it, and some do not.
+// integers reads integers of a type with the given bits. It refuses a value with more bits: some readers cut it, and some do not.
 func integers(bits int, isSigned bool) reading {
 	return reading{text: func(b []byte) (string, error) {
 		if n := signed(b); isSigned && n>>uint(bits-1) == n>>63 {
@@ -65,7 +65,7 @@ func floatText(b []byte) (string, error) {
 	return text, nil
 }
 
-// decimals are how Snowflake and Oracle export every integer.
+// decimals reads decimal numbers, as which Snowflake and Oracle export every integer.
 func decimals(scale int, inIntegers bool) reading {
 	if scale == 0 && inIntegers {
 		return integers(64, true)

@@ -49,8 +49,8 @@ func (f *File) Rows(columns []int, skip int64) (_ *Rows, err error) {
 	return r, nil
 }
 
-// Cells returns those of the current row, which have no values before the first. The slices are valid until the next
-// row. The strings may be kept, and hold no page in memory.
+// Cells returns the cells of the current row. They have no values before the first call of Next. The slices are valid until the
+// next row. The strings may be kept, and hold no page in memory.
 func (r *Rows) Cells() []Cell { return r.cells }
 
 // Next goes on to the next row, or returns io.EOF.

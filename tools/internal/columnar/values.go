@@ -8,7 +8,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// values are those of a page or a dictionary, without nulls. Each page is decoded into the room of the one before.
+// values holds the values of a page or a dictionary, without nulls. Each page is decoded into the room of the one before.
 type values struct {
 	data    []byte
 	bits    int      // of each; 0: offsets has their bounds
@@ -17,7 +17,7 @@ type values struct {
 
 var truths = [2][]byte{{0}, {1}}
 
-// at returns the bytes of a value, those of a number with the lowest first.
+// at returns the bytes of a value. A number is little-endian.
 func (v *values) at(i int) []byte {
 	switch v.bits {
 	case 0:

@@ -1,4 +1,4 @@
-// Package dial connects a command to the nodes at its URLs, with a token and certificates.
+// Package dial connects a command to the nodes at its URLs, with a token and certificates. See [Credentials.Dial].
 package dial
 
 import (
@@ -31,7 +31,7 @@ func FromEnvironment() Credentials {
 	return Credentials{strings.TrimSpace(os.Getenv("HEADCOUNT_TOKEN")), os.Getenv("HEADCOUNT_CA"), os.Getenv("HEADCOUNT_CERT")}
 }
 
-// TLS reads the files.
+// TLS reads the certificate files, and returns the TLS configuration of a client.
 func (as Credentials) TLS() (c *tls.Config, err error) {
 	c = new(tls.Config)
 	if as.CA != "" {

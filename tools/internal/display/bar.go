@@ -21,7 +21,7 @@ type Bar struct {
 	More  func() string                     // follows the label; may be nil
 }
 
-// terminal returns nil if out is none.
+// terminal returns out as a file if it is a terminal, and nil otherwise.
 func terminal(out io.Writer) *os.File {
 	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		return file

@@ -1,4 +1,4 @@
-// Package display has the forms in which the commands report: counted nouns, tables, and a progress bar.
+// Package display formats the reports of the commands: counted nouns, tables, and a progress bar.
 package display
 
 import (

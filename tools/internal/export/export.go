@@ -24,7 +24,8 @@ import (
 // The queries of [Memberships].
 const (
 	exportLive = `SELECT id, segment, expired_segment FROM users WHERE expired_segment > now() ORDER BY id, segment`
-	// The API refuses an expiry before the year 2000. That one has passed as well.
+	// The API refuses an expiry before the year 2000. An earlier expiry is exported as the start of that year, which has passed
+	// as well.
 	exportAll = `SELECT id, segment, greatest(expired_segment, '2000-01-01Z') FROM users ORDER BY id, segment`
 )
 
@@ -104,7 +105,7 @@ func writeLines(to io.Writer) func(source.Found) error {
 	return func(f source.Found) error { return encoder.Encode(lineOf(f.Membership)) }
 }
 
-// line is a record as an import and the API read it. That of an audience's user has no segment.
+// line is a record as an import and the API read it. The line of an audience's user has no segment.
 type line struct {
 	ID        string             `json:"ID"`
 	Segment   string             `json:"segment,omitempty"`

@@ -33,7 +33,8 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 	return memberlists.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
 }
 
-// Replaced is about the time since its last call, so the first must come before the wait for the copy.
+// Replaced reports whether a segment of the expression was emptied or replaced since its last call. So the first call must come
+// before the wait for the copy.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
 	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression.String(), m.version)
 	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {

@@ -15,11 +15,11 @@ import (
 // checks is what [importer.check] has counted.
 type checks struct {
 	trimmed   int // names that had spaces around them
-	noExpiry  int // records that the cluster gives one
+	noExpiry  int // records to which the cluster gives the default expiry
 	permanent int // records that never expire
 
 	far      int   // records beyond the default of write.lifetime_max
-	firstFar entry // of them
+	firstFar entry // the first of the far records
 	latest   int64 // the default's bound when it was last worked out
 
 	farRefused, neverRefused bool // the cluster has found such an expiry too far ahead

@@ -44,8 +44,8 @@ type Options struct {
 	// Stream has each record count as of when it is read, and not as of the import's beginning. Not with Replace or State.
 	Stream bool
 
-	FullSpeed   bool // it does not wait for the copy in PostgreSQL to keep up
-	WaitForCopy bool // it ends only when member lists have all of it
+	FullSpeed   bool // the import does not wait for the copy in PostgreSQL to keep up
+	WaitForCopy bool // the import ends only when member lists have all of its records
 
 	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
 	MaxShrink *float64

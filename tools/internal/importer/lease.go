@@ -44,7 +44,7 @@ type lease struct {
 	running sync.WaitGroup
 }
 
-// beginLease does not wait. The caller ends the lease with [importer.endLease].
+// beginLease begins the import's upload in the background. The caller ends the lease with [importer.endLease].
 func (m *importer) beginLease(ctx context.Context) {
 	l := &lease{begun: make(chan struct{}), titles: make(chan string, listsMax), named: make(chan error, 1)}
 	m.lease = l
@@ -76,7 +76,7 @@ func hasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, problem.Status)
 }
 
-// beginUpload returns nil for a stream.
+// beginUpload resumes the upload of an earlier run, or begins a new upload. It returns nil for a stream.
 func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upload, error) {
 	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil || m.o.Stream {
 		return nil, err
@@ -138,7 +138,7 @@ func (l *lease) name(ctx context.Context) error {
 	}
 }
 
-// warnOfLateTitle follows [lease.awaitNamed].
+// warnOfLateTitle warns if a title was named to the upload late. Call it after [lease.awaitNamed].
 func (m *importer) warnOfLateTitle() {
 	if delay := m.lease.lastAt.Sub(m.began); delay > lateMin {
 		m.say("warning: additions and removals are kept only from when a title is read, for %q after %s: import such a segment by itself, with --segment",
@@ -146,7 +146,7 @@ func (m *importer) warnOfLateTitle() {
 	}
 }
 
-// awaitNamed is called once, after the last title.
+// awaitNamed waits until all titles are targets of the upload. Call it once, after the last title.
 func (l *lease) awaitNamed() error {
 	close(l.titles)
 	return <-l.named

@@ -16,7 +16,7 @@ import (
 // askLimitsMax is how long a dry run waits for a node. It also works without one.
 const askLimitsMax = 3 * time.Second
 
-// limits are what the cluster would refuse of a run. The zero value is those of a cluster that has not answered.
+// limits are what the cluster would refuse of a run. The zero value stands for a cluster that has not answered.
 type limits struct{ client.TokenInfo }
 
 // askLimits fails only if the cluster would refuse every record, because the token has none of the roles.

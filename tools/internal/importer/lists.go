@@ -122,7 +122,7 @@ func (l *lists) members(title string) (n uint64, err error) {
 	return n, err
 }
 
-// readStanding is [lists.read] without the removals, and without the additions that those undo. The order may differ.
+// readStanding is [lists.read] without the removals, and without the additions that the removals undo. The order may differ.
 func (l *lists) readStanding(title string, take func(*source.Found) error) error {
 	list := l.byTitle[title]
 	if list == nil {
@@ -132,7 +132,7 @@ func (l *lists) readStanding(title string, take func(*source.Found) error) error
 		return l.read(title, take)
 	}
 	return l.eachShare(title, func(read reading) error {
-		removals := map[string]int{} // by user: those that are yet to come
+		removals := map[string]int{} // by user: the removals that are yet to come
 		err := read(func(f *source.Found) error {
 			if f.Remove {
 				removals[f.ID]++
@@ -158,7 +158,7 @@ func (l *lists) readStanding(title string, take func(*source.Found) error) error
 // reading calls take with some records, in the order of the source.
 type reading func(take func(*source.Found) error) error
 
-// eachShare divides the records of a segment by their users, so that the users of one share fit into memory.
+// eachShare divides the records of a segment by their users, so that the users of one part fit into memory.
 func (l *lists) eachShare(title string, visit func(reading) error) error {
 	shares, seed := newLists(), maphash.MakeSeed()
 	defer shares.spool.Close()

@@ -14,7 +14,8 @@ import (
 	"headcount/internal/wait"
 )
 
-// Other writes reach PostgreSQL after those that an import has sent before them. So it stays this close to the copy.
+// Other writes reach PostgreSQL after those that an import has sent before them. So an import stays within this limit of the
+// copy.
 var aheadMax = lag.Limit{
 	Age:        3 * time.Second,
 	RecordsMin: 50_000,  // with fewer, a busy cluster would starve the import
@@ -36,7 +37,7 @@ type pace struct {
 	stage  client.CopyStage // the last that was heard
 }
 
-// note takes an acknowledged request.
+// note records an acknowledged request.
 func (p *pace) note(v client.Version, records int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +54,7 @@ func (p *pace) isAhead() bool {
 	return p.stage != client.CopyUnavailable && p.window.IsAhead(p.window.Sent, aheadMax, time.Now())
 }
 
-// follow asks until ctx ends. It takes larger steps while the copy has what it asks for.
+// follow polls the progress of the copy until ctx ends. It takes larger steps while the copy has what it asks for.
 func (p *pace) follow(ctx context.Context, headcount *client.Client) {
 	for step := 1; ctx.Err() == nil; {
 		p.mu.Lock()
@@ -93,7 +94,7 @@ func progressOf(ctx context.Context, headcount *client.Client, v client.Version)
 	return progress
 }
 
-// describe is for the progress bar.
+// describe returns the state of the copy as a text for the progress bar.
 func (p *pace) describe() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -141,7 +142,7 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 	return errors.New("interrupted: all is imported, and the cluster goes on copying it to PostgreSQL")
 }
 
-// mayHaveWritten reports whether refused writes may be those of this import.
+// mayHaveWritten reports whether refused writes may belong to this import.
 func (m *importer) mayHaveWritten(q client.QuarantinedSegment) bool {
 	if m.resumed { // the segments of the earlier runs are not known
 		earlier := m.began.Sub(m.state.Began) // negative if the clock was set back

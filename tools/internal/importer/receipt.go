@@ -10,7 +10,7 @@ import (
 	"headcount/tools/internal/display"
 )
 
-// Receipt says what an erasure of many users has done. It names none of them, so it can be kept.
+// Receipt says what an erasure of many users has done. It names none of the users, so it can be kept.
 type Receipt struct {
 	ErasedAt  time.Time `json:"erasedAt"`
 	IDsSHA256 string    `json:"idsSHA256"` // of the IDs as they were read, with a newline after each

@@ -115,7 +115,7 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 		}
 		return m.tryExpiry(ctx, latest)
 	}
-	// A prefix of the first and the last title is one of all between them.
+	// A prefix of the first and the last title is also a prefix of all titles between them.
 	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
 		nobody := client.Change{Membership: client.Membership{ID: rand.Text(), Segment: title}, Remove: true}
 		result, err := m.headcount.WriteAll(ctx, slices.Values([]client.Change{nobody}))

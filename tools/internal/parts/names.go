@@ -14,7 +14,7 @@ var marker = regexp.MustCompile(`^(_SUCCESS|_(common_)?metadata|_(started|commit
 
 func isMarker(name string) bool { return marker.MatchString(name) }
 
-// isUnfinished reports whether a name is that of what a job or a copy is writing, or has left behind.
+// isUnfinished reports whether a name belongs to a file that a job or a copy is writing, or has left behind.
 func isUnfinished(name string) bool {
 	return name == "_temporary" || strings.HasPrefix(name, "_tmp.") || strings.HasSuffix(name, "._COPYING_") ||
 		strings.HasPrefix(name, "__magic") // Hadoop's committer for S3
@@ -44,7 +44,7 @@ type Partition struct {
 	Value  string // "": null
 }
 
-// partitionsOf returns those of the folders in the path of a file.
+// partitionsOf returns the partitions that the folders in a file's path name.
 func partitionsOf(path string) (found []Partition) {
 	folders := strings.Split(path, "/")
 	for _, folder := range folders[:len(folders)-1] {

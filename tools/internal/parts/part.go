@@ -19,7 +19,7 @@ type Part struct {
 	IsWorkbook bool        // .xlsx, within the limits on archives
 	Partitions []Partition // of the folders that it is in
 
-	// Open returns its bytes. Those of a pipe can be read once. It is an [io.ReaderAt] too if OnDisk is set.
+	// Open returns the part's bytes. A pipe can be read only once. The result is an [io.ReaderAt] too if OnDisk is set.
 	Open   func() (io.ReadCloser, error)
 	OnDisk bool
 	IsPipe bool
@@ -36,7 +36,7 @@ type RandomAccess interface {
 	io.Closer
 }
 
-// OpenAt opens a Parquet file or a workbook. One in an archive is unpacked to a temporary file.
+// OpenAt opens a Parquet file or a workbook. A file in an archive is unpacked to a temporary file.
 func (p Part) OpenAt() (RandomAccess, error) {
 	from, err := p.Open()
 	if err != nil {
@@ -52,14 +52,15 @@ func (p Part) OpenAt() (RandomAccess, error) {
 
 var manifestHead = regexp.MustCompile(`^\s*\{\s*"entries"\s*:\s*\[\s*(\{\s*"url"|\])`)
 
-// isManifest reports whether it is the list of files that Redshift unloads beside them. Records may have such a name too.
+// isManifest reports whether the part is the list of files that Redshift writes beside the data. Records may have such a name
+// too.
 func (p Part) isManifest() bool {
 	if p.Size == 0 || !strings.Contains(p.Name, "manifest") {
 		return false
 	}
 	file, err := p.Open()
 	if err != nil {
-		return false // who reads it meets the error
+		return false // the reader of the part gets the error
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	head, _ := io.ReadAll(io.LimitReader(file, 128))

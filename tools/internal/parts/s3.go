@@ -63,7 +63,7 @@ func (l *lister) addObject(ctx context.Context, bucket *s3.Bucket, o s3.Object, 
 	return l.addFile(ctx, part)
 }
 
-// wantedObjects returns those that would be read from a folder on disk, in the same order.
+// wantedObjects returns the objects that would be read if the folder were on disk, in the same order.
 func (l *lister) wantedObjects(bucket *s3.Bucket, folder string, all []s3.Object) (objects []s3.Object, err error) {
 	slices.SortFunc(all, func(a, b s3.Object) int {
 		return slices.Compare(strings.Split(a.Key, "/"), strings.Split(b.Key, "/"))

@@ -23,11 +23,10 @@ import (
 type Set struct {
 	Parts      []Part
 	LeftOut    []string // names of what is hidden, and is not known to hold no records
-	Unfinished string   // one of them that shows that a job or a copy has not ended; "": none
+	Unfinished string   // a name that shows that a job or a copy has not ended; "": none
 	Single     bool     // one file was named, which is the only part
 
-	// Identity changes when a file is added, removed or changed. That of a single file is in state files of all
-	// releases.
+	// Identity changes when a file is added, removed or changed. The identity of a single file is in state files of all releases.
 	Identity string
 
 	stamps  []string      // of all files

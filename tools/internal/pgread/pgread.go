@@ -1,4 +1,4 @@
-// Package pgread reads PostgreSQL in one snapshot, and waits until it has what the cluster has.
+// Package pgread reads PostgreSQL in one snapshot, and waits until the database has what the cluster has.
 package pgread
 
 import (
@@ -16,7 +16,7 @@ import (
 
 const lookEvery = 250 * time.Millisecond
 
-// Snapshot calls read in one snapshot, without a time limit. The zone is that of timestamps without one.
+// Snapshot calls read in one snapshot, without a time limit. zone applies to timestamps without a time zone.
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
 	return pgx.BeginTxFunc(ctx, c, snapshot(c, zone), read)
 }

@@ -1,5 +1,5 @@
-// Package resize adds, drains and removes nodes and splits shards, and tells how far that is: `headcount join`, `drain`,
-// `leave` and `split`.
+// Package resize adds, drains and removes nodes and splits shards, and reports the progress: `headcount join`, `drain`, `leave`
+// and `split`.
 package resize
 
 import (
@@ -23,7 +23,7 @@ const (
 	changeSilentMax = 30 * time.Second // for which a node that joins may not answer
 )
 
-// Join adds a node, and tells how far it is until it has its shards.
+// Join adds a node, and reports the progress until it has its shards.
 func Join(ctx context.Context, headcount *client.Client, id, address string, progress io.Writer) error {
 	if err := headcount.Join(ctx, id, address); err != nil {
 		return err
@@ -85,8 +85,8 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 	return nil
 }
 
-// Leave removes a node, and tells how far it is until it is out. One that does not answer needs force: it may
-// only be restarting.
+// Leave removes a node, and reports the progress until the node is out. A node that does not answer needs force: it may only be
+// restarting.
 func Leave(ctx context.Context, headcount *client.Client, id string, force bool, progress io.Writer) error {
 	status, err := clusterStatus(ctx, headcount)
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"headcount/tools/internal/status"
 )
 
-// Split has shards split until there are so many, or one more if that is 0. It tells how far that is, and returns
-// how many there are in the end, in words.
+// Split splits shards until there are total, or one more than now if total is 0. It reports the progress, and returns the final
+// number of shards as a text.
 func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
 	cluster, err := headcount.Cluster(ctx)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package scratch makes temporary files that may hold user IDs.
+// Package scratch makes temporary files that may hold user IDs. The files have no names, so nothing is left of them when the
+// process ends.
 package scratch
 
 import (

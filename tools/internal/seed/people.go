@@ -12,7 +12,7 @@ import (
 // The users of the demonstration are the visitors of an imaginary European shop. Each has one country, one device and
 // one age. The other segments are traits, which are likelier for those who have certain others.
 
-// demoUsers is how many there are when no number is given.
+// demoUsers is how many users there are when no number is given.
 const demoUsers = 40_000
 
 // demoExample is the number of the user whom the report suggests to look up, and who therefore stays.
@@ -60,8 +60,8 @@ const forever = 0
 type trait struct {
 	title   string
 	days    int     // that a membership lasts after the user's last visit
-	percent float64 // of those who are in none of given
-	given   []share // of those who are in an earlier segment; the first that applies counts
+	percent float64 // of the users who are in none of given
+	given   []share // of the users who are in an earlier segment; the first that applies counts
 }
 
 var demoTraits = []trait{
@@ -105,7 +105,7 @@ var demoTraits = []trait{
 
 func demoID(number int) string { return fmt.Sprint("user-", number) }
 
-// demoMemberships returns those of one user. The segments, and the time that each has left, depend on the number alone.
+// demoMemberships returns the memberships of one user. The segments, and the time that each has left, depend on the number alone.
 func demoMemberships(number int, now time.Time) (held []client.Membership) {
 	random := rand.New(rand.NewPCG(uint64(number), 0))
 	// The part of each lifetime that has passed. More users were seen lately than long ago.

@@ -36,7 +36,7 @@ type Options struct {
 	Out   io.Writer // takes the report, and the progress bar if it is a terminal
 }
 
-// seedSegments are what it chooses from.
+// seedSegments are the segments from which [Run] chooses.
 var seedSegments = []string{
 	"sports", "football", "running", "news", "politics", "weather", "cars", "electric-cars", "travel", "city-breaks",
 	"cooking", "vegan", "wine", "movies", "series", "music", "concerts", "games", "board-games", "books",

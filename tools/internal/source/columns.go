@@ -30,7 +30,7 @@ func (r role) String() string {
 // DefaultColumns are the names of the columns that an export writes, in the order of their roles.
 var DefaultColumns = []string{"id", "segment", "expired_segment"}
 
-// AudienceColumns are those of the export of a segment or an audience.
+// AudienceColumns are the names of the columns in the export of a segment or an audience.
 var AudienceColumns = []string{"id", "expired_segment"}
 
 // usualNames are the names by which columns and fields are known, in lower case and without anything
@@ -144,7 +144,8 @@ func (f *File) findColumns(names []string) (layout, error) {
 	return at, twice
 }
 
-// columnsAmong returns [File.Columns], with that of the removal spelled as the only one of the names that differs from it just by case.
+// columnsAmong returns [File.Columns]. If exactly one of names differs from the removal's column only by case, the result has
+// that spelling.
 func (f *File) columnsAmong(names []string) []string {
 	if isOpen(f.Columns, roleRemove) || slices.Contains(names, f.Columns[roleRemove]) {
 		return f.Columns

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// delimiters returns those that a table may have, the most usual first.
+// delimiters returns the delimiters that a table may have, the most usual first.
 func (f *File) delimiters(format Format) []rune {
 	switch {
 	case format == Copy:

@@ -102,7 +102,7 @@ var (
 	namesVague    = regexp.MustCompile(`^(state|action|type)$`)
 )
 
-// classNo is that of the records that are not meant, whatever the others say.
+// classNo is the class of the records that are not meant, whatever the other records say.
 const classNo = "no"
 
 // classifier returns how the values of a column divide the records, or nil if its name does not suggest that it does.
@@ -158,7 +158,7 @@ func isOneOf(value string, words ...string) bool {
 	return slices.ContainsFunc(words, func(word string) bool { return strings.EqualFold(value, word) })
 }
 
-// firstValue is the first that a column of statuses has had.
+// firstValue is the first value that a column of statuses has had.
 type firstValue struct{ text, class string }
 
 // doubtStatus doubts a record whose status says that it is not meant. Unless something else chooses the records, it also doubts

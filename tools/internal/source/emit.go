@@ -17,7 +17,7 @@ type emitter struct {
 	titles []string // of the last record
 }
 
-// emitter returns one whose places are called by a unit, such as "line" or "row".
+// emitter returns an emitter that names places by a unit, such as "line" or "row".
 func (f *File) emitter(unit string, take func(Found) error) *emitter {
 	return &emitter{file: f, unit: unit + " ", place: f.placePrefix + unit + " ", take: take}
 }

@@ -30,7 +30,7 @@ const (
 	styleCount
 )
 
-// styles returns those that a file may have, the one with the fewest escapes first.
+// styles returns the styles that a file may have, the style with the fewest escapes first.
 func (e Escapes) styles() []style {
 	switch e {
 	case NoEscapes:

@@ -28,7 +28,7 @@ type File struct {
 	From       io.Reader
 	Path       string // for Name
 	Format     Format
-	Columns    []string    // names of those with the ID, the segment, the expiry and the removal; see [File.findColumns]
+	Columns    []string    // of the columns with the ID, the segment, the expiry and the removal; see [File.findColumns]
 	Header     []string    // the names of the columns of a file that does not name them; nil: it does
 	Delimiter  rune        // between two fields of a CSV; 0: found out from the file
 	Escapes    Escapes     // what a backslash means in a CSV

@@ -62,7 +62,7 @@ func (f *Files) Only() string {
 // LeftOut returns the names of hidden files and folders that may hold records, and are not read.
 func (f *Files) LeftOut() []string { return f.set.LeftOut }
 
-// Unfinished returns the name of one of those that a job or a copy has yet to finish, or "".
+// Unfinished returns the name of a left-out file or folder that a job or a copy has yet to finish, or "".
 func (f *Files) Unfinished() string { return f.set.Unfinished }
 
 func (f *Files) notes() *Notes { return f.like.Notes }

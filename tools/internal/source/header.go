@@ -33,7 +33,7 @@ func (h *header) isOfExport() bool {
 	return h.skip == 1 && (slices.Equal(h.names, DefaultColumns) || slices.Equal(h.names, AudienceColumns))
 }
 
-// givenHeader returns that of [File.Header].
+// givenHeader returns the header that [File.Header] gives.
 func (f *File) givenHeader() (h header, err error) {
 	h.names = f.Header
 	if h.at, err = f.findColumns(h.names); err != nil {

@@ -46,7 +46,7 @@ func noValue(text string) bool {
 
 func isSheetError(text string) bool { return strings.HasPrefix(text, "#") && noValue(text) }
 
-// placeholders are what programs send for a user without an ID. Those that are false may also be somebody's.
+// placeholders are what programs send for a user without an ID. An ID that maps to false may also be a real user's.
 var placeholders = func() map[string]bool {
 	all := map[string]bool{}
 	add := func(surely bool, ids ...string) {

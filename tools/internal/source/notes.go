@@ -18,7 +18,7 @@ type Notes struct {
 	statuses map[string]firstValue // by column: see [File.doubtStatus]
 	marks    marks
 
-	fieldsFound bool // an earlier file had those of [File.Columns], so that a later one may lack them
+	fieldsFound bool // an earlier file had the fields of [File.Columns], so that a later file may lack them
 
 	progress Progress // its counts of records
 	orders   orders

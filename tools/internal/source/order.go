@@ -37,7 +37,7 @@ func (f *File) order(found *Found, r *rawRecord) error {
 	return nil
 }
 
-// unitsByDigits are those of a present Unix time.
+// unitsByDigits gives the unit of a present-day Unix time by its number of digits.
 var unitsByDigits = map[int]string{10: "seconds or dates", 13: "milliseconds", 16: "microseconds", 19: "nanoseconds"}
 
 // ordersKept bounds the memberships that [orders] remembers, in 8 MiB.

@@ -143,7 +143,7 @@ func (f *File) unfit(cell columnar.Cell, what role) string {
 	return ""
 }
 
-// warnOfTimestamps warns of one, or of a length of time, that may be the expiry, and is not read.
+// warnOfTimestamps warns of an unread column of timestamps or durations that may be the expiry.
 func (f *File) warnOfTimestamps(table *columnar.File, at layout) {
 	for i := 0; i < len(table.Names()) && f.mayMissExpiry(at); i++ {
 		if rows, err := table.Rows([]int{i}, 0); err == nil { // else it is of a type that is not read

@@ -60,8 +60,8 @@ func (f *File) inPartitions(partitions []parts.Partition, take func(Found) error
 	}, nil
 }
 
-// recordOf finds the roles of the partitions, and takes those that --columns names out of what the file must have.
-// The ID is never one of them, since a path such as user=ada/ may mean anything.
+// recordOf finds the roles of the partitions, and takes the partitions that --columns names out of what the file must have. The
+// ID is never one of them, since a path such as user=ada/ may mean anything.
 func (f *File) recordOf(partitions []parts.Partition) (folder rawRecord, at layout, err error) {
 	var names, values, shown []string
 	for _, p := range partitions {
@@ -92,7 +92,7 @@ func (f *File) recordOf(partitions []parts.Partition) (folder rawRecord, at layo
 	return folder, at, err
 }
 
-// siftFolders applies the conditions on partitions, and leaves the others to the file. names are those with roles.
+// siftFolders applies the conditions on partitions, and leaves the others to the file. names are the partitions with roles.
 func (f *File) siftFolders(partitions []parts.Partition, folder *rawRecord, names []string, at layout) {
 	values := map[string]string{}
 	for _, p := range partitions {

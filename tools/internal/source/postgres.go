@@ -27,7 +27,7 @@ import (
 // is the column's own, not that of its text.
 const postgresQuery = `SELECT id::text, segment::text, expired_segment FROM users %s ORDER BY users.id`
 
-// Table is memberships in a PostgreSQL table.
+// Table is a [Source] of the memberships in a PostgreSQL table.
 type Table struct {
 	DSN   string
 	Query string         // three columns: ID, segment, expiry; "": of the table users
@@ -80,7 +80,7 @@ func (t *Table) Name() string {
 	return strings.TrimSpace(fmt.Sprintf("%s in %s %s", name, t.Zone, t.Query))
 }
 
-// Estimate is that of PostgreSQL's planner.
+// Estimate implements [Source] with the estimate of PostgreSQL's planner.
 func (t *Table) Estimate(ctx context.Context) int64 {
 	c, err := pgurl.Connect(ctx, t.DSN)
 	if err != nil {
@@ -135,7 +135,7 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, t.query(mark != ""), args, mark, take) })
 }
 
-// Sorted streams the rows by ID and segment: those of some users, or all if ids is nil.
+// Sorted streams the rows by ID and segment: the rows of some users, or all rows if ids is nil.
 func (t *Table) Sorted(ctx context.Context, tx pgx.Tx, ids []string, take func(Found) error) error {
 	query := strings.TrimRight(cmp.Or(t.Query, `SELECT id, segment, expired_segment FROM users`), "; \t\r\n")
 	sql := `SELECT id::text COLLATE "C", segment::text COLLATE "C", expiry FROM (` + query + "\n) AS q (id, segment, expiry) "

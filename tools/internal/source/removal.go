@@ -50,7 +50,7 @@ func (f *File) isPastTime(value string) bool {
 type marks struct {
 	matched   bool
 	yes       string // a value that says true, if there was one
-	hasOthers bool   // than those that say true or false
+	hasOthers bool   // some value says neither true nor false
 }
 
 // checkMark doubts a value that means the same as one of [Removal.Values], and is spelled otherwise.

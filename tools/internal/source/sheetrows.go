@@ -7,8 +7,8 @@ import (
 	"headcount/tools/internal/workbook"
 )
 
-// unnamedColumnsMax is up to which column those without a name belong to a table, so that a stray cell at the end of the
-// header does not make every row long.
+// unnamedColumnsMax is the last position at which a column without a name belongs to a table, so that a stray cell at the end of
+// the header does not make every row long.
 const unnamedColumnsMax = 64
 
 // sheetRows gives the rows of a sheet as a CSV of it would have them, except that merged cells below the header all have

@@ -20,8 +20,8 @@ type Source interface {
 	// Estimate returns about how many memberships there are, -1: unknown.
 	Estimate(ctx context.Context) int64
 
-	// Read calls take with all of them, always in the same order, from mark on ("": from the
-	// beginning), or from a little before it. It stops at the first error of take.
+	// Read calls take with all memberships, always in the same order, from mark on ("": from the beginning), or from a little
+	// before it. It stops at the first error of take.
 	Read(ctx context.Context, mark string, take func(Found) error) error
 }
 
@@ -74,7 +74,7 @@ func ReadLabelled(ctx context.Context, from Source, mark string, take func(Found
 	return from.Read(ctx, mark, take)
 }
 
-// Progress is how far files are read. Records are counted only by those that have [Notes].
+// Progress is how far files are read. Records are counted only for files that have [Notes].
 type Progress struct {
 	Records    int64
 	EmptyLists int64 // records without a segment

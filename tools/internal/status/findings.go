@@ -10,7 +10,7 @@ import (
 	"headcount/internal/finding"
 )
 
-// Findings fails if the node that answered cannot tell whether anything is wrong.
+// Findings returns the findings of a status. It fails if the node that answered cannot tell whether anything is wrong.
 func Findings(status client.ClusterStatus) ([]client.Finding, error) {
 	switch {
 	case status.Cluster.Incarnation == "":

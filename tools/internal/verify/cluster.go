@@ -92,7 +92,7 @@ func (e exact) Census(ctx context.Context, begin func() ([]uint64, error)) (_ co
 	return compare.Census{At: int64(c.At), BucketSeconds: c.BucketSeconds, Counts: c.Counts, Written: c.Written, Changed: c.Changed, Behind: e.late}, err
 }
 
-// counting is a cluster that is asked for its counts before and after a snapshot. Only those that stand still decide.
+// counting is a cluster that is asked for its counts before and after a snapshot. Only counts that have not changed decide.
 type counting struct {
 	*verifier
 	ahead time.Duration // of the instant that is counted; doubled while that passes too soon

@@ -52,7 +52,7 @@ func reportJSON(out io.Writer, r compare.Result) error {
 	return json.NewEncoder(out).Encode(object{"at": r.At, "segments": segments, "rows": rows})
 }
 
-// showSegments shows those that are not equal.
+// showSegments prints a table of the segments that differ or are undecided.
 func showSegments(out io.Writer, r compare.Result) {
 	titles := r.Titles(compare.Different, compare.Undecided)
 	display.Table(out, "SEGMENT\tCLUSTER\tPOSTGRESQL\tDIFFERENCE\t", func(row func(...any)) {

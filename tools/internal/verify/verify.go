@@ -133,8 +133,8 @@ func (v *verifier) isCopy(ctx context.Context) (is bool, err error) {
 	return is, err
 }
 
-// checkSeesAll fails if the token's prefix hides some of these titles, which only seem to differ. A prefix of the first
-// and the last title is one of all.
+// checkSeesAll fails if the token's prefix hides some of these titles, which only seem to differ. A prefix of the first and the
+// last title is a prefix of all titles.
 func (v *verifier) checkSeesAll(ctx context.Context, titles []string) error {
 	if len(titles) == 0 {
 		return nil
@@ -147,7 +147,7 @@ func (v *verifier) checkSeesAll(ctx context.Context, titles []string) error {
 	return nil
 }
 
-// statusOf returns that of a node's refusal, or 0.
+// statusOf returns the HTTP status of a node's refusal, or 0 for any other error.
 func statusOf(err error) int {
 	if problem, ok := errors.AsType[*client.Problem](err); ok {
 		return problem.Status

@@ -13,7 +13,7 @@ const (
 	mergesMax  = 2 << 20 // two in each row that a sheet can have
 )
 
-// position is that of a cell. Rows count from 1, and columns from 0.
+// position is the position of a cell. Rows count from 1, and columns from 0.
 type position struct{ row, column int32 }
 
 // positionOf returns row 7 and column 27 for AB7. The row is 0 if the name has none.
@@ -72,7 +72,7 @@ func (s *Sheet) readMerges(file string) error {
 	return nil
 }
 
-// mayContain is also true if the text cannot be read.
+// mayContain reports whether a text contains a word. It also reports true if the text cannot be read.
 func mayContain(text io.Reader, word []byte) bool {
 	buffer := make([]byte, 64<<10)
 	for {

@@ -205,7 +205,8 @@ var (
 	condition = regexp.MustCompile(`^([<=>]{1,2}) *(.+)$`)
 )
 
-// readBrackets returns the text that they show, which is a currency's. A colour or a language changes nothing.
+// readBrackets returns the text that a format's brackets show, which is a currency symbol. A colour or a language changes
+// nothing.
 func (s *section) readBrackets(within string) string {
 	if currency, ok := strings.CutPrefix(within, "$"); ok {
 		currency, _, _ = strings.Cut(currency, "-")

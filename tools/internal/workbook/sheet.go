@@ -34,7 +34,7 @@ const (
 	Uncalculated      // a formula whose result is not known
 )
 
-// Cell is one that has a value. Its text is empty only for a zero that its format hides.
+// Cell is a cell that has a value. Its text is empty only for a zero that its format hides.
 type Cell struct {
 	Column int // from 0
 	Text   string

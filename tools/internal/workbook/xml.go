@@ -121,7 +121,7 @@ func (d *document) token() xml.Token {
 	return token
 }
 
-// within yields the elements that remain in one, at any depth. The zero element is the whole document.
+// within yields the remaining elements inside outer, at any depth. The zero element is the whole document.
 func (d *document) within(outer element) iter.Seq[element] {
 	return func(yield func(element) bool) {
 		for d.err == nil && len(d.open) >= outer.depth {
