@@ -7,8 +7,8 @@ import (
 	"headcount/internal/saved"
 )
 
-// Save changes one saved audience. It is refused if any has changed since its sender checked it, so it keeps within the
-// bounds of package saved, and a repetition does nothing.
+// Save changes one saved audience. It is refused if any saved audience has changed since the sender checked the command. So
+// the audiences stay within the bounds of package saved, and a repetition does nothing.
 type Save struct {
 	After      uint64           `json:"after"`      // the [State.AudiencesRevision] that it was checked against
 	Definition saved.Definition `json:"definition"` // revisions that are 0 become the next; without Q, the audience is deleted

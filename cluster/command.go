@@ -24,7 +24,7 @@ type Command struct {
 	RemoveNode  string    `json:"removeNode,omitempty"`
 	Settings    *Settings `json:"settings,omitempty"` // of cluster.yml
 
-	// Older programs refuse these.
+	// Older programs refuse the following commands.
 	BeginReplacement *Replacement    `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64          `json:"endReplacement,omitempty"`   // by number: all shards have it
 	Set              *Setting        `json:"set,omitempty"`
@@ -40,7 +40,7 @@ type Command struct {
 	Drain            string          `json:"drain,omitempty"` // see [Node.Drained]
 	Undrain          string          `json:"undrain,omitempty"`
 
-	// These need a placement.
+	// The following commands need a placement.
 	Move       *Move    `json:"move,omitempty"`
 	Settled    *Settled `json:"settled,omitempty"`
 	Split      *Split   `json:"split,omitempty"`
@@ -51,7 +51,7 @@ type Command struct {
 	MarkHeard  string   `json:"markHeard,omitempty"`
 }
 
-// NextRevision returns a command whose only effect is a new revision. Every program that knows placement takes it.
+// NextRevision returns a command whose only effect is a new revision. Every program that knows placement accepts it.
 func NextRevision() Command { return Command{ShardsMin: 1} }
 
 // Begin creates the cluster.

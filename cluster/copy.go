@@ -9,11 +9,11 @@ import (
 // Copy is what the cluster remembers of its copy in PostgreSQL, because the database may forget it. It is zero before
 // version 12.
 type Copy struct {
-	// Claimed is when the database was first seen with the cluster's cursors, in Unix seconds. From then on, one without
-	// them is not touched.
+	// Claimed is when the database was first seen with the cluster's cursors, in Unix seconds. From then on, the cluster does
+	// not touch a database that lacks these cursors.
 	Claimed int64 `json:"claimed,omitempty"`
 
-	Check Check `json:"check,omitzero"` // the last that has ended
+	Check Check `json:"check,omitzero"` // the last check that has ended
 	Asks  int   `json:"asks,omitempty"` // counts the reasons for which a check was needed at once
 
 	// The webhooks of a cluster that was restored are held until an operator releases them, and then begin anew.
@@ -38,7 +38,7 @@ type Check struct {
 
 	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from version 15 on
 
-	// The rows that it has read, and those of them that had expired; from version 20 on.
+	// How many rows the check has read, and how many of them had expired; from version 20 on.
 	Rows        int64 `json:"rows,omitempty"`
 	ExpiredRows int64 `json:"expiredRows,omitempty"`
 }
@@ -49,7 +49,7 @@ const DifferingMax = 200
 // Differs reports whether a segment may be among those that differ.
 func (c Check) Differs(title string) bool { return c.More || slices.Contains(c.Differing, title) }
 
-// CopyChange has exactly one field set.
+// CopyChange is a command that changes [Copy]. It has exactly one field set, apart from BesideRows and Revision.
 type CopyChange struct {
 	Claim     int64  `json:"claim,omitempty"`
 	Checked   *Check `json:"checked,omitempty"`
@@ -60,8 +60,8 @@ type CopyChange struct {
 
 	// From version 17 on.
 	Emptied    string      `json:"emptied,omitempty"`    // a title, which is no longer incomplete
-	Incomplete *Incomplete `json:"incomplete,omitempty"` // more of them
-	Revision   uint64      `json:"revision,omitempty"`   // goes with that: any other document ignores it
+	Incomplete *Incomplete `json:"incomplete,omitempty"` // further incomplete segments
+	Revision   uint64      `json:"revision,omitempty"`   // goes with Incomplete, which is ignored at any other revision
 }
 
 func (c *Copy) apply(change CopyChange) {
@@ -122,7 +122,8 @@ func (s *State) Owners() (incarnations []string) {
 	return append(incarnations, s.Birth.Incarnation)
 }
 
-// AwaitsResync reports whether the cluster may be the wrong side. Repairing the copy by it would then lose writes for good.
+// AwaitsResync reports whether the cluster may lack writes that PostgreSQL has. Repairing PostgreSQL from the cluster would
+// then lose those writes for good.
 func (s *State) AwaitsResync() bool {
 	if i := slices.IndexFunc(s.Findings, func(r finding.Record) bool { return r.Code == finding.ResyncNeeded }); i >= 0 {
 		return !s.Findings[i].Dismissed
@@ -130,13 +131,13 @@ func (s *State) AwaitsResync() bool {
 	return s.NeedsResync
 }
 
-// IsBesideOtherRows reports whether the cluster was created empty on a database that an earlier one has copied to, and no
+// IsBesideOtherRows reports whether the cluster was created empty on a database that an earlier cluster has copied to, and no
 // operator has decided yet what that means.
 func (s *State) IsBesideOtherRows() bool {
 	return s.NeedsResync && len(s.Birth.Ancestors) == 0 && s.AwaitsResync()
 }
 
-// NotedResync is [State.ResyncedAt] if PostgreSQL was given a note of that, and otherwise 0.
+// NotedResync returns [State.ResyncedAt] if the resync was recorded in PostgreSQL, and otherwise 0.
 func (s *State) NotedResync(shard uint32) uint64 {
 	if s.Resynced == nil || !s.Resynced.Noted {
 		return 0

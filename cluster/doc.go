@@ -7,7 +7,7 @@
 // beside the shards. Its [State] is the only truth about settings, nodes and
 // placement; every node of the cluster holds it. [Plan] computes the next moves
 // of replicas; docs/design/SHARDING.md has their steps. [Room.Spread] and [Relieves]
-// say when another shard is a gain. [Gossip] hints at who
+// say when a further shard would help. [Gossip] hints at who
 // is alive; nothing here or elsewhere changes a Raft configuration or a
 // placement because of it.
 //
@@ -27,7 +27,7 @@
 // # Invariants
 //
 //	a node ID stands for one instance (one data directory) as long as it is known
-//	Revision grows by one with every command that changed anything
+//	Revision grows by one with every command that is not refused
 //	incarnation, hash key, first shards and bucket width never change
 //	shards are only added, a child after its parent, and only the last child may be new
 //

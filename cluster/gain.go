@@ -10,7 +10,7 @@ import (
 // there are only two reasons for another: see [Room.Spread] and [Relieves].
 
 const (
-	// unevenMax is how many times the least possible share of the users the fullest node may hold.
+	// unevenMax is how many times the least possible fraction of the users the fullest node may hold.
 	unevenMax = 1.25
 	// spreadBytesMin is the smallest shard that is split for an even spread. A further shard takes about as much
 	// memory as moving half of a smaller one would free.
@@ -20,9 +20,10 @@ const (
 	// split counts that lowers its pressure by the factor pressureGain.
 	pressureShort = 0.85
 	pressureGain  = 1.05
-	// fullGain takes its place when memory is full, and shards are small already.
+	// fullGain replaces pressureGain when memory is full, and shards are small already.
 	fullGain = 1.02
-	// fullShardsPerNode bounds the splits for that. More would gain a few per cent at most, and slow all writes down.
+	// fullShardsPerNode bounds the splits that relieve full memory. More would gain a few per cent at most, and slow all
+	// writes down.
 	fullShardsPerNode = 3
 
 	// processorsPerShard is what a saturated shard keeps busy: one applies its entries, and one receives its writes.
@@ -34,7 +35,7 @@ type spread struct {
 	shards   int
 	pressure float64 // the largest part of its memory budget that a node uses
 	unused   int     // nodes that hold nothing
-	fullest  float64 // the largest share of the users that a node holds
+	fullest  float64 // the largest fraction of the users that a node holds
 }
 
 func (o spread) fits() bool { return o.pressure <= 1 }
@@ -143,14 +144,14 @@ func (s *State) shares() (shares []float64) {
 	return shares
 }
 
-// Processors is what a node has to compute with. The zero value stands for a node of which that is not known.
+// Processors counts a node's processors. The zero value means that they are not known.
 type Processors struct {
 	Usable int     `json:"usable"`
-	Idle   float64 `json:"idle"` // of those, on average in the last seconds
+	Idle   float64 `json:"idle"` // how many usable processors were idle, on average in the last seconds
 }
 
 // Relieves reports whether a saturated shard would take more writes if it were split. The halves begin on its voters,
-// so each of those needs an idle processor, and enough for one more shard. It is a pure function.
+// so each voter needs an idle processor, and enough for one more shard. It is a pure function.
 func Relieves(s *State, shard int, of func(node string) Processors) bool {
 	return !slices.ContainsFunc(s.Shards[shard].Voters, func(id string) bool {
 		held := 0

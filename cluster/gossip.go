@@ -42,7 +42,7 @@ type gossipRun struct {
 // GossipConfig says where to gossip.
 type GossipConfig struct {
 	Bind       string // host:port, for TCP and UDP
-	Advertise  string // where others reach that; "": Bind
+	Advertise  string // the address at which other nodes reach Bind; "": Bind
 	Cluster    string // gossip of other clusters is ignored
 	ID         string // of this node
 	Encryption Encryption
@@ -56,8 +56,8 @@ type GossipConfig struct {
 
 // Encryption says how gossip is encrypted. The zero value: not at all.
 type Encryption struct {
-	Keys    [][]byte // all decrypt
-	Send    bool     // the first encrypts
+	Keys    [][]byte // every key decrypts
+	Send    bool     // outgoing gossip is encrypted with the first key
 	Require bool     // plain gossip is refused
 }
 
@@ -74,7 +74,7 @@ func startGossipWith(c GossipConfig, lookUp func(context.Context, string) ([]net
 	return g, nil
 }
 
-// privateAddress is the one that memberlist would advertise. Tests replace it.
+// privateAddress returns the address that memberlist would advertise. Tests replace it.
 var privateAddress = sockaddr.GetPrivateIP
 
 func (g *Gossip) start() (err error) {

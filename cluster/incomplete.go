@@ -16,10 +16,10 @@ const (
 	recentSince   = 17 // the version
 )
 
-// Titles returns all of them, sorted.
+// Titles returns the titles of all incomplete segments, sorted.
 func (i Incomplete) Titles() []string { return union(i.Copied, i.Held) }
 
-// Has reports whether a segment may be among them.
+// Has reports whether a segment may be incomplete.
 func (i Incomplete) Has(title string) bool {
 	matches := func(other string) bool { return other == title || other == "" }
 	return slices.ContainsFunc(i.Copied, matches) || slices.ContainsFunc(i.Held, matches)
@@ -61,11 +61,11 @@ func (c *Copy) followIncomplete(before *State, done Command) {
 	}
 }
 
-// SettleReplacements is for the first document of a recovered cluster. All its shards have the replacements up to the number
-// least, and some up to most.
+// SettleReplacements adjusts the first document of a recovered cluster, and marks the segments of half-applied replacements
+// as incomplete. All shards have applied the replacements up to the number least, and some up to most.
 //
-// One that is under way is given up: a replica that lagged may have only a part of the new list, and PostgreSQL may have
-// used its own up.
+// A replacement that is under way is abandoned: a replica that lagged may have only a part of the new list, and PostgreSQL
+// may have consumed its copy of that list.
 func (s *State) SettleReplacements(least, most uint64, isDraft func(title string) bool) {
 	known := s.Copy.Recent
 	if pending := s.Replacement; pending != nil {

@@ -10,7 +10,7 @@ import (
 type Load struct {
 	Free       map[string]int64 // bytes of memory, of the nodes that can take a replica now
 	Bytes      map[int]int64    // by shard
-	Leaderless map[int]bool     // shards, which cannot move
+	Leaderless map[int]bool     // the shards without a leader, which cannot move
 
 	// BudgetOf returns what memberships may take on a node with so many shards, 0 if it has no limit. Without it,
 	// replicas are only counted.
@@ -55,7 +55,7 @@ func FirstVoters(nodes []Node, shards, replicas int) (voters [][]string) {
 	return voters
 }
 
-// Stranded returns a shard of a node that no other could take if that one left.
+// Stranded returns a shard of the node id that no other node could take if id left. ok is false if there is none.
 func Stranded(s *State, load Load, id string) (shard int, ok bool) {
 	s = s.clone()
 	_ = s.mark(id, Leaving) // whoever cannot leave is told so then
@@ -77,7 +77,7 @@ type planner struct {
 	load     Load
 	nodes    []*plannedNode // by ID
 	shards   []*plannedShard
-	replicas int // that a shard can have
+	replicas int // how many replicas a shard can have
 
 	moves      []Move
 	unfinished bool // a move was planned, or waits for its turn

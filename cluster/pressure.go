@@ -15,7 +15,7 @@ const (
 	overfullJoining = 1.125
 )
 
-// SetFree works out Free for the nodes that it has, by BudgetOf and Bytes.
+// SetFree computes the values of l.Free from BudgetOf and Bytes, for the nodes that are already keys of l.Free.
 //
 // Writes are refused only beyond a budget, so what a full node holds is too much for an empty one of the same size.
 // While a node is full, another may therefore become as full: that refuses no further write.
@@ -55,7 +55,7 @@ func (l Load) pressure(id string, used int64, shards int) float64 {
 	return float64(used) / float64(l.BudgetOf(id, shards))
 }
 
-// pressure returns that of a node once it has got one shard and lost another. Either may be nil.
+// pressure returns the pressure of a node once it has received one shard and lost another. Either may be nil.
 func (p *planner) pressure(n *plannedNode, gets, loses *plannedShard) float64 {
 	used, shards := int64(0), 0
 	for _, s := range n.shards {

@@ -15,7 +15,7 @@ import "maps"
 // split takes no node beyond its budget either, unless memory is full already: splits are the way out of that.
 type Room struct {
 	Load
-	Segments int              // that a shard has
+	Segments int              // how many segments a shard has
 	Limits   map[string]int64 // of memory, by node; 0: none
 	InPlace  bool             // splits need no second copy of the shard
 
@@ -36,7 +36,7 @@ func (r Room) ForSplit(s *State, parent int) error {
 	return t.checkBudgets()
 }
 
-// ForNextOf returns a *Refusal unless the widest shard can split now, on the way to so many.
+// ForNextOf returns a *Refusal unless the widest shard can split now, on the way to the given number of shards.
 func (r Room) ForNextOf(s *State, shards int) error {
 	if r.ForSplit(s, s.Widest()) == nil {
 		return nil

@@ -87,11 +87,11 @@ func IsGrowthKey(key string) bool { return new(Settings).entries()[key].growth }
 
 func isOutboxKey(key string) bool { return strings.HasPrefix(key, "postgres.") }
 
-// Setting is a change of one of them by an operator. It holds until the next, or until that key changes in
+// Setting is an operator's change of one of the [Settings]. It holds until the next such change, or until that key changes in
 // cluster.yml.
 type Setting struct {
 	Key string   `json:"key"` // as in cluster.yml
-	In  Settings `json:"in"`  // has its value; the others mean nothing
+	In  Settings `json:"in"`  // holds the key's value; its other fields are ignored
 }
 
 // NewSetting returns the change of a key, and the version of the protocol that it needs, or 0. It leaves out the other
@@ -136,17 +136,17 @@ func (s Settings) Version() (version int) {
 	return version
 }
 
-// ForVersion returns the settings with those that need a later version of the protocol taken from others.
+// ForVersion returns the settings with every field that needs a later version of the protocol taken from other.
 func (s Settings) ForVersion(version int, other Settings) Settings {
 	return s.with(other, func(_ string, e entry) bool { return e.version > version })
 }
 
-// WithOutboxOf returns the settings with those of the copy to PostgreSQL taken from others.
+// WithOutboxOf returns the settings with the fields about the copy to PostgreSQL taken from other.
 func (s Settings) WithOutboxOf(other Settings) Settings {
 	return s.with(other, func(key string, _ entry) bool { return isOutboxKey(key) })
 }
 
-// Differences lists the keys that have other values there.
+// Differences lists the keys whose values differ between s and other.
 func (s Settings) Differences(other Settings) []string {
 	if other.Replicas = cmp.Or(other.Replicas, s.Replicas); other == s { // 0 replicas ask for no change
 		return nil
@@ -210,10 +210,10 @@ func (e entry) since(version int) entry { e.version = version; return e }
 
 func (e entry) ofGrowth() entry { e.growth = true; return e }
 
-// entries is the table for those who need no configuration.
+// entries returns [Settings.table] for callers that have no configuration.
 func (s *Settings) entries() map[string]entry { return s.table(new(config.Config)) }
 
-// with returns the settings with the chosen ones taken from others.
+// with returns the settings with the chosen fields taken from other.
 func (s Settings) with(other Settings, chosen func(key string, e entry) bool) Settings {
 	if other == s {
 		return s

@@ -11,12 +11,12 @@ const (
 // Shard says where a shard is, and where it is going. Its slices are never written.
 type Shard struct {
 	Voters    []string `json:"voters"`              // once the move is over; the preferred leader first
-	Arriving  []string `json:"arriving,omitempty"`  // those of them that may not vote yet
-	Departing []string `json:"departing,omitempty"` // others, which may still be in the group
-	Revision  uint64   `json:"revision"`            // of the document in which these were set
+	Arriving  []string `json:"arriving,omitempty"`  // the Voters that may not vote yet
+	Departing []string `json:"departing,omitempty"` // former voters, which may still be in the group
+	Revision  uint64   `json:"revision"`            // of the document in which Voters was set
 	// New says that the group may have committed nothing yet. It does not move then, nor does its parent.
 	New    bool  `json:"new,omitempty"`
-	Parent int   `json:"parent,omitempty"` // that it was split from, unless it is one of Birth.Shards
+	Parent int   `json:"parent,omitempty"` // the shard that it was split from, unless it is one of Birth.Shards
 	Fence  Fence `json:"fence,omitzero"`
 }
 
@@ -48,7 +48,7 @@ type Split struct {
 // IsMoving reports whether the group's configuration may differ from Voters.
 func (s Shard) IsMoving() bool { return len(s.Arriving)+len(s.Departing) > 0 }
 
-// Nodes lists all that have a replica.
+// Nodes lists the nodes that have a replica of the shard.
 func (s Shard) Nodes() []string { return slices.Concat(s.Voters, s.Departing) }
 
 // IsOn reports whether a node has a replica.
@@ -61,13 +61,13 @@ func (s Shard) StaysOn(id string) bool {
 	return slices.Contains(s.Voters, id) && !slices.Contains(s.Arriving, id)
 }
 
-// IsPlaced reports whether the document has a placement. It never loses that.
+// IsPlaced reports whether the document has a placement. Once it has a placement, it always has one.
 func (s *State) IsPlaced() bool { return s.Shards != nil }
 
 // ShardCount returns how many shards there are, once the cluster is created.
 func (s *State) ShardCount() int { return max(len(s.Shards), s.Birth.Shards) }
 
-// Shard returns the placement of one of them.
+// Shard returns the placement of the shard with this number.
 func (s *State) Shard(number int) Shard {
 	if s.IsPlaced() {
 		return s.Shards[number]
@@ -95,7 +95,7 @@ func (s *State) Splitting() (_ Split, ok bool) {
 // IsPreparing reports whether the replicas of a shard are to get ready for a split.
 func (s *State) IsPreparing(shard int) bool { return s.Preparing != nil && s.Preparing.Parent == shard }
 
-// Children lists, by shard, those that were split from it, in order.
+// Children lists, by shard, the shards that were split from it, in order.
 func (s *State) Children() [][]int {
 	children := make([][]int, s.ShardCount())
 	for child := s.Birth.Shards; child < len(s.Shards); child++ {
@@ -115,7 +115,7 @@ func (s *State) Halvings() []int {
 	return halved
 }
 
-// Widest returns the first of the shards with the largest share of the users.
+// Widest returns the first of the shards with the largest fraction of the users.
 func (s *State) Widest() int {
 	halved := s.Halvings()
 	return slices.Index(halved, slices.Min(halved))
@@ -127,7 +127,7 @@ func (s *State) isPinned(shard int) bool {
 	return s.Shards[shard].New || splitting && split.Parent == shard || s.IsPreparing(shard)
 }
 
-// CanSplit reports whether a split of a shard would be taken now.
+// CanSplit reports whether a split of a shard would be accepted now.
 func (s *State) CanSplit(shard int) bool {
 	_, splitting := s.Splitting()
 	return !splitting && s.Preparing == nil && shard >= 0 && shard < len(s.Shards) && len(s.Shards) < ShardsMax &&

@@ -16,7 +16,8 @@ type State struct {
 	Settings Settings        `json:"settings"`
 	Nodes    map[string]Node `json:"nodes"`
 
-	// Replacement is one that is not done in all shards yet. Older programs refuse a document that has it.
+	// Replacement is the replacement that not all shards have applied yet, or nil. Older programs refuse a document that has
+	// it.
 	Replacement *Replacement `json:"replacement,omitempty"`
 	// Replaced has the keys of the last replacements that have begun, the oldest first.
 	Replaced []string `json:"replaced,omitempty"`
@@ -43,7 +44,7 @@ type State struct {
 	// rows of one, and has not been made equal to PostgreSQL since. Older programs refuse it too.
 	NeedsResync bool `json:"needsResync,omitempty"`
 
-	// Findings are those about lost or refused data, which outlast the processes that saw them.
+	// Findings are the findings about lost or refused data, which outlast the processes that saw them.
 	Findings finding.Records `json:"findings,omitempty"`
 	// KeepsFindings says that the cluster began with programs that know Findings, or has had one. Older programs refuse it.
 	KeepsFindings bool `json:"keepsFindings,omitempty"`
@@ -55,11 +56,11 @@ type State struct {
 	// programs refuse it.
 	StoresLeaves bool `json:"storesLeaves,omitempty"`
 
-	// Version is that of the protocol which all nodes have had, from 10 on. What it brings may be in use, so no older
+	// Version is the protocol version that all nodes have reached, from 10 on. Its features may be in use, so no older
 	// program joins or comes back.
 	Version int `json:"version,omitempty"`
 
-	// Audiences are the saved ones, sorted by name. One of them has last changed in AudiencesRevision.
+	// Audiences are the saved audiences, sorted by name. AudiencesRevision is the revision of their last change.
 	Audiences         []saved.Definition `json:"audiences,omitempty"`
 	AudiencesRevision uint64             `json:"audiencesRevision,omitempty"`
 
@@ -75,7 +76,7 @@ type State struct {
 // Resync is a run of headcount resync that has come to its end.
 type Resync struct {
 	Indexes []uint64 `json:"indexes"`         // by shard: an entry at which the cluster had all that PostgreSQL had
-	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a note of them; from version 12 on
+	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a record of the indexes; from version 12 on
 }
 
 // ResyncedAt returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
@@ -108,11 +109,11 @@ type Birth struct {
 	// Ancestors are the clusters that this one was restored or recovered from, the latest first.
 	Ancestors []Ancestor `json:"ancestors,omitempty"`
 	// SnapshotTag, if set, names the cluster in its shards' snapshots in place of Incarnation: a restore onto several nodes
-	// writes the first ones before that is drawn. From version 19 on.
+	// writes the first snapshots before the incarnation is drawn. From version 19 on.
 	SnapshotTag string `json:"snapshotTag,omitempty"`
 }
 
-// Ancestor is a cluster whose state another one began with.
+// Ancestor is a cluster whose state another cluster began with.
 type Ancestor struct {
 	Incarnation string   `json:"incarnation"`
 	Indexes     []uint64 `json:"indexes"` // by shard: the last entry that both have
@@ -144,7 +145,7 @@ type Node struct {
 	Gossip   string    `json:"gossip"`
 	State    NodeState `json:"state"`
 	Zone     string    `json:"zone,omitempty"`
-	Silent   bool      `json:"silent,omitempty"`  // for Settings.ReplaceAfterSeconds
+	Silent   bool      `json:"silent,omitempty"`  // it has not answered for Settings.ReplaceAfterSeconds
 	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can; from version 16 on
 }
 

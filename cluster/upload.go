@@ -11,7 +11,7 @@ import (
 // UploadsMax bounds [State.Uploads].
 const UploadsMax = 256
 
-// Upload is one that has begun, and has neither been ended nor outlived its lease. Only the shards know its targets.
+// Upload is an upload that has begun, and has neither been ended nor outlived its lease. Only the shards know its targets.
 type Upload struct {
 	ID      upload.ID `json:"id,string"`
 	Number  uint64    `json:"number"`            // the revision in which it began
@@ -25,7 +25,7 @@ type Upload struct {
 // UploadChange begins, renews, gives up or ends an upload. A repetition changes nothing.
 type UploadChange struct {
 	ID      upload.ID `json:"id,string"`
-	Lease   int64     `json:"lease,omitempty"` // begins it
+	Lease   int64     `json:"lease,omitempty"` // if set, begins the upload
 	Renewed int64     `json:"renewed,omitempty"`
 	Failure string    `json:"failure,omitempty"`
 	End     bool      `json:"end,omitempty"`
@@ -33,7 +33,7 @@ type UploadChange struct {
 	FailureCode string `json:"failureCode,omitempty"`
 }
 
-// Upload returns the one with an ID, or nil.
+// Upload returns the upload with this ID, or nil.
 func (s *State) Upload(id upload.ID) *Upload {
 	if i := slices.IndexFunc(s.Uploads, func(u Upload) bool { return u.ID == id }); i >= 0 {
 		return &s.Uploads[i]

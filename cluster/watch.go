@@ -2,7 +2,7 @@ package cluster
 
 import "maps"
 
-// Watch begins the feed of a segment, unless it has begun, or ends it.
+// Watch begins or ends the feed of a segment's changes. Beginning a feed that has begun changes nothing.
 type Watch struct {
 	Title string `json:"title"`
 	Since int64  `json:"since"` // Unix seconds; 0 ends it

@@ -10,57 +10,56 @@ import (
 	"headcount/internal/pace"
 )
 
-// Status is what became of one record.
+// Status is the outcome of one [Record].
 type Status uint8
 
 // The statuses that a machine gives. Their values are in snapshots and in answers to other
 // nodes: never renumber them.
 const (
-	Created      Status = 1 // was not counted, is now
-	Renewed      Status = 2 // was counted, ends later now
-	Unchanged    Status = 3 // was counted at least as long
-	Expired      Status = 4 // in the past: PostgreSQL gets it, it is never counted
-	Deleted      Status = 5 // was counted, is not any more
+	Created      Status = 1 // the membership was not counted, and now is
+	Renewed      Status = 2 // the membership was counted, and now expires later
+	Unchanged    Status = 3 // the membership already lasts at least as long; also success of an upload op
+	Expired      Status = 4 // the expiry has passed: PostgreSQL gets the membership, but it is never counted
+	Deleted      Status = 5 // the membership was counted (or the suppression in force), and has ended
 	Absent       Status = 6 // there was nothing to delete
 	Erased       Status = 7 // every membership of the user ended
-	SegmentsFull Status = 8 // refused: one segment too many
-	OutOfRange   Status = 9 // refused: the expiry is beyond what a bucket number holds
+	SegmentsFull Status = 8 // refused: the shard has reached its limit of segments, or of upload targets
+	OutOfRange   Status = 9 // refused: the expiry is too far in the future for a bucket number
 
-	// Only records that need version 6 of snapshots have these.
-	Suppressed Status = 10 // refused: the user was erased, and is not to come back yet
+	// The following statuses occur only with ops that need snapshot version 6 or later.
+	Suppressed Status = 10 // refused: the user was erased, and is still suppressed
 	Emptied    Status = 11 // every membership of the segment ended
-	Replaced   Status = 12 // the segment has the memberships of another now
+	Replaced   Status = 12 // the segment now has the memberships of another segment
 
-	SuppressionsFull Status = 13 // refused: one suppressed user too many; nobody was erased
+	SuppressionsFull Status = 13 // refused: the shard has reached its limit of suppressed users; nobody was erased
 
 	Moved Status = 14 // not applied: a split has given the user to another shard
 
 	Outdated Status = 15 // not applied: the shard has changed since a load was read, or an upload cannot write the segment
 
-	Superseded Status = 16 // it has lost against a newer write: see ordered.go and upload.go
+	Superseded Status = 16 // not applied: a newer write takes precedence: see ordered.go and upload.go
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and
 // no log, snapshot or message holds them.
 const (
-	NotApplied Status = 100 // it had no effect, and never will have
-	Unknown    Status = 101 // it may have had its effect, or may have it yet
+	NotApplied Status = 100 // the record had no effect, and never will
+	Unknown    Status = 101 // the record may have been applied, or may still be
 	OutboxFull Status = 102 // not applied: PostgreSQL is too far behind
 )
 
 // Result is what Apply returns for an entry that carries batches. [Machine.AppendStatuses] returns
 // the statuses of their records, which only the leader needs.
 type Result struct {
-	Index    uint64
-	Verdicts []Verdict // of the batches, in the order of the entry
+	Index    uint64    // the log index of the entry
+	Verdicts []Verdict // one verdict for each batch, in the order of the entry
 }
 
-// Apply applies one entry. It implements [raft.FSM]; for an entry of batches it
-// returns a [Result], otherwise nil.
+// Apply applies one log entry. It implements [raft.FSM], and only one goroutine may call it. It returns a [Result] for an
+// entry of batches, and nil for any other entry.
 //
-// It panics on an entry that it cannot decode. The entry was validated before it was proposed, so
-// this program is older than the one that wrote it, or the log is damaged. To continue would make
-// the replicas differ.
+// Apply panics on an entry that it cannot decode. The entry was validated before it was proposed, so either a newer program
+// wrote it or the log is damaged. To continue would make the replicas differ.
 func (m *Machine) Apply(l *raft.Log) any {
 	m.unborn.Wait()
 	half := m.halve(l.Index, l.Data)
@@ -152,7 +151,7 @@ func (st *state) beginCopy(s Settings, index uint64) {
 	}
 }
 
-// narrowWindow drops of the outbox what the settings do not ask to keep.
+// narrowWindow drops the acknowledged outbox entries that the settings do not ask to keep.
 func (st *state) narrowWindow() {
 	st.outbox.narrow(st.settings.OutboxWindowBytesMax, st.settings.OutboxWindowSeconds)
 }
@@ -273,7 +272,7 @@ func (st *state) write(u *upcoming) (s Status, isNews bool) {
 	}
 }
 
-// put holds the membership until expiry, or longer if it already is.
+// put holds the membership until the record's expiry. It never shortens a membership.
 func (st *state) put(u *upcoming) (s Status, isNews bool) {
 	bucket, inReach := u.bucketOfPut()
 	if !inReach {

@@ -7,10 +7,10 @@ import (
 	"headcount/internal/audience"
 )
 
-// Audience counts an audience among the memberships as they are at one index, without holding up Apply. A segment that
-// does not exist is empty. q.Now is as for [Machine.Counts].
+// Audience counts the users who match a query, among the memberships as they are at one log index. It does not hold up Apply.
+// A segment that does not exist counts as empty. q.Now is as for [Machine.Counts].
 //
-// It returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
+// Audience returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
 func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Result, error) {
 	s := m.beginScan(q.Now, q.At, q.Expr.Titles, q.Rank, func([]int64) []audience.Term { return []audience.Term{q.Expr.Root} })
 	if err := s.run(ctx); err != nil {
@@ -33,11 +33,14 @@ func (m *Machine) IsQuickAudience(e audience.Expr) bool {
 	return m.isQuick(e.Titles, func([]int64) []audience.Term { return []audience.Term{e.Root} })
 }
 
-// Audiences counts many terms over the same titles in one scan, and fails as [Machine.Audience] does. known is the
-// Content of an earlier result for them. If that has not changed, nothing is scanned, and the result has no counts.
+// Audiences counts the users of several terms over the same titles in one scan. It also returns the shard's [Shape] at the
+// scanned index, and fails as [Machine.Audience] does.
+//
+// known is the Content of an earlier result for the same terms. If the content has not changed since, nothing is scanned, and
+// the result has no counts.
 func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (_ audience.Pass, at Shape, _ error) {
 	s := m.beginScan(now, 0, titles, false, func([]int64) []audience.Term {
-		at = m.Shape() // under the lock, so it is that of the views
+		at = m.Shape() // under the lock, so the shape matches the views
 		return terms
 	})
 	if s.content == known {

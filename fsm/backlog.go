@@ -6,13 +6,13 @@ import (
 	"sync"
 )
 
-// Backlog is what a database lacks of a shard's outbox.
+// Backlog describes the entries of a shard's outbox that a database does not have yet.
 type Backlog struct {
-	Dropped bool   // some of it has left the outbox, so nothing more is known
-	First   uint64 // the index of its first entry; 0: it lacks nothing
-	Since   int64  // when that was applied, Unix seconds
-	Changes bool   // it empties or replaces one of the segments that were asked about
-	Erasure uint64 // the index of its last entry that erases a user; 0: none, or no segment was asked about
+	Dropped bool   // some missing entries have left the outbox, so the other fields are incomplete
+	First   uint64 // the index of the first missing entry; 0: no entry is missing
+	Since   int64  // when that entry was applied, in Unix seconds
+	Changes bool   // a missing entry empties or replaces one of the segments that were asked about
+	Erasure uint64 // the index of the last missing entry that erases a user; 0: none, or no segment was asked about
 }
 
 const (
@@ -25,13 +25,14 @@ const (
 type BacklogReader struct {
 	mu       sync.Mutex
 	from, to uint64            // the entries in (from, to] have been read
-	changed  map[string]uint64 // by title: the last of them that changes it
+	changed  map[string]uint64 // by title: the last entry read that changes the segment
 	unnamed  uint64            // the same for titles that changed had no room for
-	erasure  uint64            // the last of them that erases a user
+	erasure  uint64            // the last entry read that erases a user
 }
 
-// Read returns the backlog of a database that has the entries up to cursor. It may read from disk. If ctx ends, the
-// next call goes on from there.
+// Read returns the backlog of a database that has m's outbox entries up to the index cursor. titles are the segments to
+// report on in [Backlog.Changes]. Read may read from disk. Its only error is ctx's, and the next call then resumes where this
+// one stopped.
 func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, titles []string) (b Backlog, _ error) {
 	b.Dropped = !m.visitOutbox(cursor, 0, func(e outboxEntry) {
 		if b.First == 0 {
@@ -90,8 +91,8 @@ func (r *BacklogReader) note(e outboxEntry) {
 	}
 }
 
-// visitOutbox visits the first entries above an index: more than so many rows, if there are. It reports false, and
-// visits none, if some have left.
+// visitOutbox visits the first outbox entries above index: enough for more than rows rows, if the outbox has that many. It
+// reports false, and visits nothing, if an entry above index has been dropped.
 func (m *Machine) visitOutbox(index uint64, rows int, visit func(outboxEntry)) bool {
 	m.mu.RLock()
 	blocks, dropped := m.mu.state.outbox.after(index, rows+1), m.mu.state.outbox.dropped

@@ -12,7 +12,7 @@ type board struct {
 	index   uint64
 	shape   Shape
 	marks   readMarks
-	full    bool              // the outbox was; spooling may have made room since
+	full    bool              // the outbox was full; spooling may have made room since
 	titles  []string          // by the number of the segment; "" for what is not counted
 	counts  []int64           // likewise; meaningless without a title
 	numbers map[string]uint32 // by title
@@ -44,7 +44,7 @@ func (st *state) retitle(s *segment) {
 	}
 }
 
-// post brings the board up to date. A new state gets a new one, and readers use the old one until that is complete.
+// post brings the board up to date. A new state gets a new board, and readers use the old board until the new one is complete.
 // The caller holds the lock exclusively.
 func (m *Machine) post() {
 	st := m.mu.state
@@ -65,7 +65,7 @@ func (m *Machine) post() {
 	for _, a := range b.added {
 		b.counts[a.number] += a.n
 	}
-	for _, number := range b.retitled { // all go before any comes: one may have taken the title of another
+	for _, number := range b.retitled { // remove all titles first: a segment may have taken the title of another
 		delete(b.numbers, b.titles[number])
 		b.titles[number] = ""
 	}

@@ -29,7 +29,7 @@ func (b *bucketSums) add(bucket uint32, sum uint64) {
 	case len(b.spans) == 0:
 		b.first = span
 	case span < b.first:
-		// As many again, if there may be: so that a run of ever earlier buckets costs no
+		// Double the spans if possible, so that a run of ever earlier buckets costs no
 		// copy of everything for each.
 		more := max(b.first-span, min(b.first, uint32(len(b.spans))))
 		b.spans = append(make([]*sumSpan, more, int(more)+len(b.spans)), b.spans...)
@@ -73,7 +73,7 @@ func (b *bucketSums) drop(bucket uint32) (sum uint64) {
 	return sum
 }
 
-// addDigest adds that of a membership, unless it is drained.
+// addDigest adds the digest of a membership to the sum of its bucket, unless the bucket is drained.
 func (b *bucketSums) addDigest(seed uint64, x table.Membership, watermark uint32) {
 	if x.Bucket > watermark {
 		b.add(x.Bucket, membershipDigest(seed, x.Key, x.Bucket))

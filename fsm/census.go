@@ -13,7 +13,7 @@ const (
 	// censusRunMax is how many memberships of a segment are collected, so that its histogram and its index are in the
 	// cache for most of them. It is no power of two, or the runs would compete for the same lines of the cache.
 	censusRunMax = 1000
-	// censusMax bounds those of all segments together: 16 MiB.
+	// censusMax bounds the collected memberships of all segments together: 16 MiB.
 	censusMax = 2 << 20
 )
 
@@ -49,7 +49,7 @@ func (c *census) add(members []table.Membership) {
 	}
 }
 
-// settle counts what waits of a segment, and returns how many memberships that were.
+// settle counts the collected memberships of a segment, and returns how many there were.
 func (c *census) settle(number uint32) int {
 	if int(number) >= len(c.sizes) || c.sizes[number] == 0 {
 		return 0
@@ -75,7 +75,7 @@ func (c *census) settleSome(members int) bool {
 	return false
 }
 
-// addDigests adds those of memberships to the sums of their buckets, and returns their total.
+// addDigests adds the digests of memberships to the sums of their buckets, and returns their total.
 func (b *bucketSums) addDigests(seeds []uint64, members []table.Membership) (total uint64) {
 	for i := range members {
 		x := &members[i]

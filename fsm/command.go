@@ -22,7 +22,7 @@ const (
 	kindCopy     = 8
 )
 
-// OriginBytesMax bounds the name of an origin: whose it is, and the number of the sender.
+// OriginBytesMax bounds the length of [Batch.Origin], in bytes.
 const OriginBytesMax = 72
 
 // batchBytesMax bounds the records of one batch, in bytes. It is far above what
@@ -31,7 +31,7 @@ const batchBytesMax = 16 << 20
 
 var errCommand = errors.New("malformed entry")
 
-// Batch is the memberships one origin sends in one piece.
+// Batch is a run of records that one origin sends in one piece. An origin is one sender on one node.
 //
 // (Origin, Epoch, Sequence) identify it. An origin sends one batch at a time,
 // raises Sequence for the next and Epoch when it starts anew, so the pair
@@ -39,11 +39,11 @@ var errCommand = errors.New("malformed entry")
 // above the last of that origin, answers a repeat of the last from memory, and
 // ignores anything older.
 type Batch struct {
-	Origin   string
-	Epoch    uint64
-	Sequence uint64
-	Count    int    // number of records
-	Records  []byte // their encodings, see [AppendRecord]
+	Origin   string // the name of the sender: not empty, and at most [OriginBytesMax] bytes
+	Epoch    uint64 // rises when the origin starts anew
+	Sequence uint64 // rises with each batch of an epoch
+	Count    int    // the number of records
+	Records  []byte // the encoded records, see [AppendRecord]
 }
 
 // AppendBatchHeader starts an entry that carries batches. now is the leader's
@@ -65,8 +65,9 @@ func AppendBatch(dst []byte, b Batch) []byte {
 	return append(dst, b.Records...)
 }
 
-// CheckBatch decodes one whole batch that came from a peer and validates every
-// record of it, so that Apply may trust the entry it becomes part of.
+// CheckBatch decodes one batch from a peer and validates every record, so that Apply can trust the entry that carries it. It
+// returns an error if data is not exactly one well-formed batch, or if the batch breaks the rule of [Op.IsWholeSegment]. The
+// Records of the result alias data.
 func CheckBatch(data []byte) (Batch, error) {
 	b, rest, err := nextBatch(data)
 	if err != nil {
@@ -95,12 +96,11 @@ func nextBatch(data []byte) (b Batch, rest []byte, err error) {
 	return b, d.data, d.err
 }
 
-// Tick is the scheduled drain. Scheduled is the instant of the schedule that it
-// stands for, in Unix seconds: a tick proposed late drains no more than one
-// proposed on time.
+// Tick is the scheduled log entry that drains expired memberships and records a [HistoryPoint]. A tick that is proposed late
+// drains no more than one proposed on time.
 type Tick struct {
 	Now       int64 // the leader's clock, Unix seconds
-	Scheduled int64
+	Scheduled int64 // the instant of the schedule that the tick stands for, Unix seconds
 }
 
 // AppendTick appends the entry of a tick.
@@ -110,8 +110,7 @@ func AppendTick(dst []byte, t Tick) []byte {
 	return binary.AppendUvarint(dst, uint64(max(t.Scheduled, 0)))
 }
 
-// AppendAck appends the entry that acknowledges the outbox up to and including
-// index: PostgreSQL has it.
+// AppendAck appends the entry which records that PostgreSQL has the outbox up to and including index.
 func AppendAck(dst []byte, index uint64) []byte {
 	dst = append(dst, commandVersion, kindAck)
 	return binary.AppendUvarint(dst, index)
@@ -126,15 +125,15 @@ func AppendTrim(dst []byte, before int64) []byte {
 // Settings are the limits that Apply uses. They are replicated, because a limit
 // read from a file could differ between replicas.
 type Settings struct {
-	Revision       uint64 // an entry with a lower or equal revision changes nothing
-	SegmentsMax    uint64 // segments that may exist in this shard
-	OutboxBytesMax uint64 // 0: nothing is copied to PostgreSQL, the outbox stays empty
-	HistoryPoints  uint64 // ticks whose counts are kept
+	Revision       uint64 // a settings entry whose revision is not above the current one changes nothing
+	SegmentsMax    uint64 // how many segments may exist in this shard
+	OutboxBytesMax uint64 // the backlog at which batches are refused; 0: nothing is copied to PostgreSQL
+	HistoryPoints  uint64 // how many ticks keep their counts
 
-	// Of what PostgreSQL has the outbox keeps so much and for so long, should PostgreSQL
-	// be set back: whichever is less.
+	// OutboxWindowBytesMax and OutboxWindowSeconds bound the window: the entries that the outbox keeps although PostgreSQL
+	// has them, in case PostgreSQL is set back. The tighter bound applies.
 	OutboxWindowBytesMax uint64
-	OutboxWindowSeconds  uint64 // 0: however long
+	OutboxWindowSeconds  uint64 // 0: no bound on age
 }
 
 // AppendSettings appends the entry that changes the settings.
@@ -143,7 +142,7 @@ func AppendSettings(dst []byte, s Settings) []byte {
 	return s.append(dst)
 }
 
-// AppendBeginCopy is [AppendSettings] for those that turn the outbox on. If the shard has memberships then, the outbox
+// AppendBeginCopy is [AppendSettings] for settings that turn the outbox on. If the shard already has memberships, the outbox
 // begins as if it had dropped all earlier entries, which no database has.
 func AppendBeginCopy(dst []byte, s Settings) []byte {
 	return s.append(append(dst, commandVersion, kindCopy))
@@ -153,7 +152,7 @@ func (s Settings) append(dst []byte) []byte {
 	for _, v := range [...]uint64{s.Revision, s.SegmentsMax, s.OutboxBytesMax, s.HistoryPoints} {
 		dst = binary.AppendUvarint(dst, v)
 	}
-	// The last came later: without them, entries are as they were.
+	// The window's settings are optional: older entries end before them.
 	if s.OutboxWindowBytesMax > 0 || s.OutboxWindowSeconds > 0 {
 		dst = binary.AppendUvarint(dst, s.OutboxWindowBytesMax)
 	}
@@ -163,7 +162,7 @@ func (s Settings) append(dst []byte) []byte {
 	return dst
 }
 
-// settings reads them to the end of the data.
+// settings reads the settings, which extend to the end of the data.
 func (d *decoder) settings() (s Settings) {
 	for _, v := range [...]*uint64{&s.Revision, &s.SegmentsMax, &s.OutboxBytesMax, &s.HistoryPoints} {
 		*v = d.uvarint()

@@ -34,7 +34,7 @@ const (
 	goes
 )
 
-// division is a state's way to its next split.
+// division is the progress of dividing a state's memberships for its next split.
 type division struct {
 	halves []*half
 	child  *Machine // whose state is the half that goes
@@ -89,7 +89,7 @@ func (d *division) halfFor(k table.Key) *half {
 	return d.halves[stays]
 }
 
-// halves returns those of the division, if there is one.
+// halves returns the halves of the division, or nil if there is no division.
 func (st *state) halves() []*half {
 	if st.division == nil {
 		return nil
@@ -143,7 +143,7 @@ func (st *state) stepDivision() bool {
 	})
 }
 
-// beginPasses begins those that are owed, and reports whether any was. stepDivision must have nothing to do.
+// beginPasses begins the passes that are owed, and reports whether there were any. stepDivision must have nothing to do.
 func (d *division) beginPasses() (begun bool) {
 	for _, h := range d.halves {
 		h.beginPass()

@@ -14,7 +14,7 @@
 //   - The records of an upload count as of its beginning: see upload.go.
 //   - After a split, records of the child's users have no effect here: see docs/design/SHARDING.md.
 //   - Memberships not yet in PostgreSQL wait in the outbox, which is in every snapshot and is
-//     trimmed by an entry. It keeps a window of what PostgreSQL had last, in case PostgreSQL is
+//     trimmed by an entry. It keeps a window of the last acknowledged entries, in case PostgreSQL is
 //     set back. What memory has no room for is on disk, see [Spool].
 //
 // # Time and expiry
@@ -23,7 +23,7 @@
 // b·width. The machine's time is the highest that any entry carried, in Unix seconds. It decides
 // statuses. Counts are read at the reader's time. The read watermark and the watermark are buckets:
 // live counts leave out those up to the first, and a tick has drained those up to the second.
-// expire.go has all of how an expired membership leaves memory, with what is replicated of it.
+// expire.go explains how an expired membership leaves memory, and which steps are replicated.
 //
 // # Invariants
 //
@@ -37,9 +37,11 @@
 //
 // # Concurrency
 //
-// Raft calls Apply, Snapshot and Restore from one goroutine, and Persist from another while Apply
-// goes on. SpoolOutbox is called by one goroutine at a time, every other method by any. One lock
-// protects the state. Whoever reads holds it shared, and a [Preparation] or [Machine.Reclaim]
+// Raft calls Apply, Snapshot and Restore (or Install) from one goroutine, and Persist from another while Apply
+// goes on. UseSpool, OnSplit, WriteOlderWhile and NoteExcluded are called before the machine is in use, and Fork
+// needs the machine to itself. One goroutine at a time may call SpoolOutbox. Any goroutine may call the other methods.
+//
+// One lock protects the state. Readers hold it shared, and a [Preparation] or [Machine.Reclaim] holds it
 // exclusively, each for a fraction of a millisecond at most. Apply holds it for a whole entry, so Count,
 // Counts and Shape read a copy instead: see board.go.
 //

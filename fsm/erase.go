@@ -2,19 +2,19 @@ package fsm
 
 import "headcount/fsm/internal/table"
 
-// Ended is what an erasure has ended. It is not replicated: each replica that applies the erasure works it out, and keeps
-// it beside the statuses of the batch. So it survives a change of leader, but not a snapshot.
+// Ended describes the memberships that one erasure has ended. It is not replicated: each replica that applies the erasure
+// computes it, and keeps it beside the statuses of the batch. So it survives a change of leader, but is not in snapshots.
 type Ended struct {
-	Memberships int    // that counted, without those in the drafts of uploads
-	Excluded    string // the least of their titles that an audience excludes; "": there is none
+	Memberships int    // how many counted memberships ended, without those in the drafts of uploads
+	Excluded    string // the first, in sort order, of their titles that an audience excludes; "": there is none
 }
 
-// NoteExcluded has erasures ask which titles an audience excludes. isExcluded is called under the machine's lock. Call
-// NoteExcluded before the first entry is applied.
+// NoteExcluded sets the function that an erasure calls to learn whether an audience excludes a title: see [Ended.Excluded].
+// isExcluded runs under the machine's lock. Call NoteExcluded before the first entry is applied.
 func (m *Machine) NoteExcluded(isExcluded func(title string) bool) { m.isExcluded = isExcluded }
 
-// Ended returns one for each record of a batch that has the status [Erased], in their order. It returns nil if this replica
-// has not applied the batch itself, or if the batch is not the last of its origin.
+// Ended returns an [Ended] for each record of the batch whose status is [Erased], in the order of the records. It returns nil
+// if this replica has not applied the batch itself, or if the batch is not the last of its origin.
 func (m *Machine) Ended(b Batch) []Ended {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -10,8 +10,8 @@ import (
 // because one segment can take a thousand times as long as another.
 const expiringHold = 500 * time.Microsecond
 
-// CountsAtTick returns what some segments counted at a tick, 0 where they had nobody, unless that tick is not kept.
-// It is fastest if the titles are sorted.
+// CountsAtTick returns the count of each title at the tick scheduled for at (Unix seconds), with 0 for a segment that had no
+// members. kept is false if the history does not have that tick. CountsAtTick is fastest if the titles are sorted.
 func (m *Machine) CountsAtTick(at int64, titles []string) (counts []int64, kept bool) {
 	p, kept := m.historyPoint(at)
 	if !kept {
@@ -37,9 +37,9 @@ func (m *Machine) historyPoint(at int64) (HistoryPoint, bool) {
 	return history[i].HistoryPoint, true
 }
 
-// Expiring returns the live memberships of some segments at now, and how many of those end by a later instant if
-// nobody renews. Both are Unix seconds, and now is as for [Machine.Counts]. The two numbers of a segment are of one
-// index. Entries are applied between one segment and another.
+// Expiring returns, for each title, the number of live memberships at now, and how many of them expire by the instant by
+// unless they are renewed. Both instants are Unix seconds, and now is as for [Machine.Counts]. The two numbers of a segment
+// belong to the same log index, but entries may be applied between one segment and the next.
 func (m *Machine) Expiring(now, by int64, titles []string) (live, expiring []int64) {
 	live, expiring = make([]int64, len(titles)), make([]int64, len(titles))
 	for done := 0; done < len(titles); {

@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// Freeze takes a snapshot for others than Raft. write, which may be called once, writes what [Machine.Restore]
-// reads. release must be called afterwards.
+// Freeze takes a snapshot for a caller other than Raft, such as a backup. write may be called once, and writes the format
+// that [Machine.Restore] reads. The caller must call release afterwards, whether or not it has called write.
 func (m *Machine) Freeze() (write func(io.Writer) error, release func()) {
 	s := m.snapshot(m.WritesOlder())
 	return s.writeTo, s.Release
 }
 
-// Fork makes this the first state of another cluster, whose log goes on after index. The shards may have come
-// differently far, so of the replacements it remembers only whether it has the pending one. Nobody else may use
-// the machine.
+// Fork turns the machine's state into the first state of another cluster, which has the given incarnation and whose log
+// continues after index. Shards may have applied different replacements, so the machine remembers only whether it has applied
+// the one numbered pendingReplacement. No other goroutine may use the machine during the call.
 func (m *Machine) Fork(incarnation [16]byte, index, pendingReplacement uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -35,9 +35,9 @@ func (m *Machine) OutboxLast() uint64 {
 	return m.mu.state.outbox.last()
 }
 
-// LimitOutboxAfter lowers [Machine.OutboxAfter] to what the parents can still deliver: last has the
-// [Machine.OutboxLast] of all shards with lower numbers. A parent that is recovered from a lagging replica has lost
-// the rest. It changes the digest, so it is only for the state that [Machine.Fork] is called on next.
+// LimitOutboxAfter lowers the indexes of [Machine.OutboxAfter] to what the parent shards can still deliver: a parent that is
+// recovered from a lagging replica has lost the rest. last holds the [Machine.OutboxLast] of every shard with a lower number.
+// The call changes the digest, so use it only just before [Machine.Fork].
 func (m *Machine) LimitOutboxAfter(last []uint64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,7 +21,8 @@ import (
 
 const frameBytesMax = 64 << 20 // a block of the outbox or a history point is one frame
 
-// ErrSnapshot is wrapped by every refusal of a snapshot.
+// ErrSnapshot is wrapped by every error that refuses a snapshot as damaged, incomplete, of an unknown version, or of another
+// cluster or shard.
 var ErrSnapshot = errors.New("snapshot refused")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -13,12 +13,12 @@ type half struct {
 	backlog *backlog           // nil unless a snapshot of the half is being written
 	taken   []table.Membership // not in the table yet
 	seeds   []uint64           // of the twins, by number; closer together than in the twins
-	census  census             // of those that were taken. A twin is settled before it loses members
+	census  census             // of the memberships that were taken. A twin is settled before it loses members
 
 	owed, pass pass // of discount: the next, and the one under way
 }
 
-// twin returns that of a segment of the whole, and makes it if need be.
+// twin returns the twin of a segment of the whole state, and creates it if necessary.
 func (h *half) twin(s *segment) *segment {
 	if missing := int(s.number) + 1 - len(h.numbered); missing > 0 {
 		h.numbered = append(h.numbered, make([]*segment, missing)...)
@@ -54,7 +54,7 @@ func (h *half) drain(watermark uint32) {
 	h.state.drain(watermark)
 }
 
-// hold, move and end are those of the state, for a segment of the whole.
+// hold, move and end call the state's methods of the same names on the twin of a segment of the whole.
 
 func (h *half) hold(s *segment, p *table.Place, bucket uint32) {
 	h.state.hold(h.twin(s), p, bucket)

@@ -2,12 +2,12 @@ package fsm
 
 import "slices"
 
-// HistoryPoint is what every segment counted at one tick. It is immutable.
+// HistoryPoint holds the count of every segment at one tick. It is immutable.
 type HistoryPoint struct {
-	At     int64    // Unix seconds: the scheduled instant
-	Titles []string // sorted
+	At     int64    // the scheduled instant of the tick, Unix seconds
+	Titles []string // the segments that had members, sorted
 	Counts []int64  // Counts[i] belongs to Titles[i], > 0
-	Note   []byte   // see [AppendNote]
+	Note   []byte   // the tick's note, if it has one: see [AppendNote]
 }
 
 // keptPoint is a point with its digest, which takes long to compute.
@@ -47,7 +47,7 @@ func (st *state) trimHistory() {
 	}
 }
 
-// History returns the points kept, oldest first. They are shared: do not write to
+// History returns the history points that the machine keeps, oldest first. Their slices belong to the machine: do not modify
 // them.
 func (m *Machine) History() []HistoryPoint {
 	m.mu.RLock()
@@ -59,7 +59,7 @@ func (m *Machine) History() []HistoryPoint {
 	return points
 }
 
-// HistoryBytes estimates what the history takes of a snapshot, in which each point has its titles.
+// HistoryBytes estimates how many bytes the history takes in a snapshot, where each point repeats its titles.
 func (m *Machine) HistoryBytes() int64 {
 	const besideTitle = 4 // its length and its count
 	m.mu.RLock()
@@ -75,17 +75,16 @@ func (m *Machine) HistoryBytes() int64 {
 	return int64(len(history)) * int64(bytes)
 }
 
-// HistoryCount is what one segment counted at one tick.
+// HistoryCount is the count of one segment at one tick.
 type HistoryCount struct {
-	At        int64 // Unix seconds: the scheduled instant
-	Count     int64 // 0 where the segment had nobody
-	CountedAt int64 // Unix seconds; 0 if that was in time
+	At        int64 // the scheduled instant of the tick, Unix seconds
+	Count     int64 // 0 if the segment had no members
+	CountedAt int64 // when a late tick was counted, Unix seconds; 0 if the tick was on time
 }
 
-// SegmentHistory returns what the segment counted at the ticks kept whose scheduled
-// instants (Unix seconds) lie in [from, to], oldest first: 0 where it had nobody, so
-// that every tick kept has its element, whatever the segment. There are at most
-// [Settings].HistoryPoints.
+// SegmentHistory returns the segment's count at each kept tick whose scheduled instant (Unix seconds) lies in [from, to],
+// oldest first. A tick at which the segment had no members has the count 0, so all segments give the same ticks. The result
+// has at most [Settings.HistoryPoints] elements.
 func (m *Machine) SegmentHistory(title []byte, from, to int64) []HistoryCount {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

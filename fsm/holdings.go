@@ -10,11 +10,12 @@ import (
 // holdingsPerLock is how many users are looked up before Apply gets its turn: some tens of microseconds.
 const holdingsPerLock = 256
 
-// Holdings says which of the segments each user is in, and whether beyond the Unix time horizon.
-// It reports false if a split has given one of them away.
+// Holdings returns which of the segments each user is in, and whether each membership lasts beyond the Unix time horizon.
+// owned is false, and the result incomplete, if a split has given one of the users to another shard. Entries may be applied
+// between one user and another.
 //
-// Expiry is judged at the Unix time at, even if later reads have passed it. A replica that has all writes up to that time
-// thus never takes a membership for expired because it lacks a later renewal.
+// Expiry is judged at the Unix time at, even if later reads have passed that time. So a replica that has all writes up to
+// that time never takes a membership for expired because it lacks a later renewal.
 func (m *Machine) Holdings(at, horizon int64, users []UserHash, titles []string) (_ audience.Holdings, owned bool) {
 	held := audience.NewHoldings(len(users), len(titles))
 	for first := 0; first < len(users); first += holdingsPerLock {

@@ -15,8 +15,8 @@ var membersPerHint int64 = 1536 // tests lower it
 
 func hintsMaxFor(members int64) int { return int(max(hintsMin, members/membersPerHint)) }
 
-// fitIndexes has the bound of the indexes follow the shard's size. Whenever it has grown by a quarter, the sweep makes those
-// that it has come to admit.
+// fitIndexes adjusts the size limit of the indexes to the shard's size. Whenever the limit has grown by a quarter, the sweep
+// builds the indexes of the segments that now fit.
 func (st *state) fitIndexes() {
 	bound := hintsMaxFor(st.members)
 	st.hints.ListMax, st.hintsTried = bound, max(hintsMin, min(st.hintsTried, bound))
@@ -33,7 +33,7 @@ func (st *state) fitIndexes() {
 // segments needs no scan of the whole table. It has a hint, the first 32 bits of the key, for every member.
 //
 // Hints are only added. One that is stale or repeated costs a reader a leaf, and changes no result. The sweep makes
-// the list anew when there are many such. The zero segmentIndex is that of an empty segment.
+// the list anew when there are many such. The zero value is the index of an empty segment.
 type segmentIndex struct {
 	list       hints.List
 	missing    bool // the segment has outgrown it

@@ -13,11 +13,11 @@ import (
 // oldReadersWait is for how long [Machine.Install] waits for scans and backups to let go of the old table.
 const oldReadersWait = 5 * time.Second
 
-// Install is [Machine.Restore] without two states in memory. Once the snapshot's header is accepted, it calls vacating,
-// and frees the memberships.
+// Install is like [Machine.Restore], but does not keep the old and the new state in memory together. Once it has accepted the
+// snapshot's header, it calls vacating and frees the old memberships.
 //
-// From then until it has succeeded, the machine is vacant. Its counts, history and [Stats] are still those of its old
-// index, but it finds no users, and must neither apply an entry nor take a snapshot.
+// From then until a snapshot is restored, also after an error, the machine is vacant. Its counts, history and [Stats] still
+// belong to its old index, but it finds no users, and must neither apply an entry nor take a snapshot.
 func (m *Machine) Install(r io.ReadCloser, vacating func()) error {
 	return m.restore(r, 0, func() {
 		vacating()

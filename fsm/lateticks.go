@@ -16,8 +16,8 @@ import (
 // batch is the first instant too, its sequence is the time of the mark.
 const lateTicksOrigin = "late ticks since "
 
-// AppendLateTicks appends the entry that marks the ticks from the scheduled instant first on: those
-// that are more than a bucket's width before now are counted now. Both are in Unix seconds.
+// AppendLateTicks appends the entry that marks ticks as late. It covers the ticks scheduled from first up to more than a
+// bucket's width before now, and records now as the time at which they are counted. Both instants are Unix seconds.
 func AppendLateTicks(dst []byte, first, now int64) []byte {
 	return AppendBatch(AppendBatchHeader(dst, now), Batch{
 		Origin: lateTicksOrigin + strconv.FormatInt(first, 10), Epoch: uint64(first), Sequence: uint64(now),
@@ -47,7 +47,8 @@ func countedAt(marks []lateTicks, scheduled int64) int64 {
 	return last.countedAt
 }
 
-// TickCountedAt returns when the tick of a scheduled instant is marked as counted, 0 if it is not.
+// TickCountedAt returns when the tick of a scheduled instant was counted, if [AppendLateTicks] has marked it as late, and
+// otherwise 0. Both times are Unix seconds.
 func (m *Machine) TickCountedAt(scheduled int64) int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

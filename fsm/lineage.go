@@ -19,7 +19,7 @@ func PositionOf(hashKey [16]byte, id []byte) Position {
 // positionOf mixes the key, so that the users of a half are spread over all of its tables.
 func positionOf(k table.Key) Position { return Position(mix(k.Lo)) }
 
-// GoesToChild reports whether the user does so in a split that so many others came before.
+// GoesToChild reports whether a user at this position goes to the child in a split that follows depth earlier splits.
 func (p Position) GoesToChild(depth int) bool { return p<<depth>>63 == 1 }
 
 // shardsMax bounds the numbers of shards, and so the splits of a lineage.
@@ -81,23 +81,25 @@ func (d *decoder) lineage(shard uint32) lineage {
 
 func (d *decoder) shard() uint32 { return uint32(d.length(shardsMax - 1)) }
 
-// Shape is what the answers of several shards must agree on to be added up.
+// Shape identifies the replacements and splits that a shard has applied. The answers of several shards can be added up only
+// if their shapes are consistent.
 type Shape struct {
-	Replaced uint64 // the number of the last replacement
+	Replaced uint64 // the number of the last replacement applied
 	Children uint64 // a bit for each shard that was split from this one
 }
 
-// HasChild reports whether a shard was split from this one.
+// HasChild reports whether the shard with the given number was split from the shard that has this shape.
 func (s Shape) HasChild(shard int) bool { return s.Children>>shard&1 == 1 }
 
-// Shape returns the machine's. Neither part ever goes back: what was read between two equal ones has it too.
+// Shape returns the machine's current shape. Neither field ever goes back, so if two calls return the same shape, everything
+// read between them has that shape too.
 func (m *Machine) Shape() Shape {
 	b := m.lockBoard()
 	defer b.RUnlock()
 	return b.shape
 }
 
-// Owned reports whether the splits up to an index have left a user to this shard.
+// Owned reports whether the user still belonged to this shard after the splits up to a log index.
 func (m *Machine) Owned(index uint64, id []byte) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -120,8 +122,8 @@ func (l *lineage) depthAt(index uint64) int {
 	return depth
 }
 
-// OutboxAfter returns, by shard, the indexes that PostgreSQL must have before it gets anything of this outbox:
-// those shards had this one's users before.
+// OutboxAfter returns, for each shard that held this shard's users earlier, the index up to which PostgreSQL must have that
+// shard's outbox before it gets any entry of this outbox. Shards that owe nothing are left out.
 func (m *Machine) OutboxAfter() map[uint32]uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -89,8 +89,8 @@ func (st *state) seedFor(title string) uint64 {
 	return seed
 }
 
-// countSeed adds a segment to those whose seed is not the hash of their title, or takes it away, if it
-// is one of them.
+// countSeed adds a segment to the strangers (n = 1) or removes it (n = -1). It does nothing for a segment whose seed is the
+// hash of its title.
 func (st *state) countSeed(s *segment, n int) {
 	own := titleDigest(s.title)
 	if s.seed == own {

@@ -12,18 +12,19 @@ import (
 	"headcount/fsm/internal/table"
 )
 
-// Config is the same on every replica of the shard and never changes. A snapshot with another
+// Config is the fixed configuration of a shard. It is the same on every replica and never changes. A snapshot with another
 // Config is refused.
 type Config struct {
-	Shard         uint32
-	Incarnation   [16]byte // of the cluster
-	HashKey       [16]byte // keys the hash of user IDs
-	BucketSeconds int64    // width of a bucket, >= 1
-	BlockBytes    int64    // size of a block of the outbox, >= 1
-	Born          int64    // Unix seconds, >= 0; time begins here: nothing earlier is counted, no earlier tick is owed
+	Shard         uint32   // the number of the shard
+	Incarnation   [16]byte // identifies the cluster
+	HashKey       [16]byte // the key with which user IDs are hashed
+	BucketSeconds int64    // the width of an expiry bucket, >= 1
+	BlockBytes    int64    // the size at which a block of the outbox is sealed, >= 1
+	Born          int64    // the machine's first time, Unix seconds, >= 0: nothing earlier is counted, no earlier tick is owed
 }
 
-// Machine is the state machine of one shard. Make one with [New].
+// Machine is the state machine of one shard. Make one with [New]. It is safe for concurrent use, with the exceptions that the
+// package comment lists under Concurrency.
 type Machine struct {
 	config  Config
 	spool   Spool
@@ -79,7 +80,7 @@ type state struct {
 	history    []keptPoint // oldest first
 	historySum uint64
 
-	// Only ops that version 5 of snapshots does not know change these.
+	// The following fields change only with ops that snapshot version 5 does not know.
 	extended   bool           // such an op was applied
 	suppressed *segment       // users who must not come back, without a title; nil: none
 	replaced   uint64         // Number of the last replacement
@@ -112,7 +113,7 @@ type state struct {
 	rewrites rewrites
 }
 
-// New returns an empty machine, as every replica begins.
+// New returns an empty machine, which is the initial state of every replica.
 func New(c Config) *Machine {
 	m := &Machine{config: c, crowded: make(chan struct{}, 1)}
 	m.mu.state = newState(c, Spool{})
@@ -162,7 +163,7 @@ func endedBucket(at, bucketSeconds int64) uint32 {
 	return uint32(min(max(at, 0)/bucketSeconds, neverBucket-1))
 }
 
-// setTime moves the machine's time, and has order values forgotten.
+// setTime moves the machine's time, and lets the order store forget old values.
 func (st *state) setTime(now int64) {
 	st.time, st.current = now, st.endedBucket(now)
 	if st.order != nil {
@@ -175,8 +176,8 @@ func (st *state) setWatermark(bucket uint32) {
 	st.table.ExpectAbove(bucket)
 }
 
-// publish shows the state to readers of counts. It wakes who waits for a change, and who spools the outbox if it is
-// crowded. The caller holds mu.
+// publish shows the state to readers of counts. It wakes the goroutines that wait for a change, and the spooler if the outbox
+// is crowded. The caller holds mu.
 func (m *Machine) publish() {
 	m.post() // first: whoever sees the index finds it in the counts
 	m.index.Store(m.mu.state.index)
@@ -202,7 +203,7 @@ func (m *Machine) Index() uint64 { return m.index.Load() }
 // than by the passing of time. It costs one atomic load.
 func (m *Machine) Changes() uint64 { return m.changes.Load() }
 
-// Changed returns a channel that is closed at the next change.
+// Changed returns a channel that is closed when the next entry is applied or a snapshot is restored.
 func (m *Machine) Changed() <-chan struct{} {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -212,7 +213,8 @@ func (m *Machine) Changed() <-chan struct{} {
 	return m.mu.changed
 }
 
-// WaitIndex waits until the entry at index has been applied, or ctx ends.
+// WaitIndex waits until the entry at index has been applied, and returns ctx's error if ctx ends first. index must belong to
+// a command: see [Machine.Index].
 func (m *Machine) WaitIndex(ctx context.Context, index uint64) error {
 	for m.Index() < index {
 		changed := m.Changed()

@@ -15,7 +15,7 @@ func AppendNote(dst []byte, at int64, note []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, commandVersion, kindNote), uint64(max(at, 0))), note...)
 }
 
-// note reads one, to the end of the data.
+// note reads a tick's note, which extends to the end of the data.
 func (d *decoder) note() []byte { return append([]byte(nil), d.bytes(len(d.data), noteBytesMax)...) }
 
 func (st *state) keepNote(at int64, note []byte) {

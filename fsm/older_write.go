@@ -21,11 +21,13 @@ const (
 	memberBytes    = 8 + 2 + 4 // low and high bits of the key, bucket
 )
 
-// WriteOlderWhile makes the machine, and those that are split from it, write snapshots that programs without version 9
-// can read, for as long as needed returns true. It is called before anything else. needed must not use the machine.
+// WriteOlderWhile makes the machine, and the machines split from it, write snapshots in the formats before version 9 for as
+// long as needed returns true, so that older programs can read them. Call it before the machine is in use. needed must not
+// call the machine.
 func (m *Machine) WriteOlderWhile(needed func() bool) { m.older = needed }
 
-// WritesOlder reports whether the next snapshot would be one of those, which take many times as long to load.
+// WritesOlder reports whether the next snapshot would have a format before version 9. Such a snapshot takes many times as
+// long to load.
 func (m *Machine) WritesOlder() bool { return m.older != nil && m.older() }
 
 // olderSegments leaves out the free numbers. The largest come first, which lets the releases that had a table for each
@@ -41,7 +43,7 @@ func olderSegments(segments []heldSegment) []heldSegment {
 // runWriter groups memberships by segment, with a counting sort.
 type runWriter struct {
 	ends     []int    // by the number of a segment; all 0 between calls
-	segments []uint32 // those that have a run
+	segments []uint32 // the segments that have a run
 	frame    []byte
 }
 

@@ -23,12 +23,12 @@ import (
 // IsOrdered reports whether the record has an order value.
 func (r *Record) IsOrdered() bool { return r.Window > 0 }
 
-// orderKey returns that of a membership, or without a title that of the user's erasure.
+// orderKey returns the order store's key for a membership or, without a title, for the user's erasure.
 func orderKey(user table.Key, title []byte) order.Key {
 	return order.Key{Position: uint64(positionOf(user)), Hash: siphash.Hash(user.Lo, uint64(user.Hi), title)}
 }
 
-// applyOrdered applies an ordered record, and leaves in its place the plain one that the outbox gets for it.
+// applyOrdered applies an ordered record, and leaves in its place the plain record that the outbox gets for it.
 func (st *state) applyOrdered(u *upcoming, news *outboxEntry) (s Status, isNews bool) {
 	if st.order == nil {
 		st.order = order.New(st.time)

@@ -16,14 +16,14 @@ type origin struct {
 	ended    []Ended // not replicated; never written again
 }
 
-// Verdict says what became of a batch.
+// Verdict is the outcome of one [Batch] as a whole.
 type Verdict uint8
 
 // The verdicts.
 const (
-	Applied  Verdict = iota + 1 // just now
-	Repeated                    // before, and nothing after it
-	Stale                       // an older one than the last of its origin: nothing was applied
+	Applied  Verdict = iota + 1 // this entry applied the batch
+	Repeated                    // the batch was applied earlier, and is still the last of its origin
+	Stale                       // the batch is older than the last of its origin: nothing was applied
 	Refused                     // the outbox is full: nothing was applied
 )
 
@@ -40,8 +40,8 @@ func (st *state) seen(b Batch) Verdict {
 	}
 }
 
-// AppendStatuses appends what became of each record of a batch that was applied. It is ok as
-// long as the batch is the last of its origin: until the origin has given it up, and sent another.
+// AppendStatuses appends the status of each record of an applied batch to the slice to. The machine keeps the statuses only
+// for the last batch of each origin. For any other batch, ok is false and nothing is appended.
 func (m *Machine) AppendStatuses(to []Status, b Batch) (statuses []Status, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -51,8 +51,8 @@ func (m *Machine) AppendStatuses(to []Status, b Batch) (statuses []Status, ok bo
 	return to, false
 }
 
-// remember makes the batch the last of its origin, whose statuses it keeps. It returns those of
-// the one before, which nobody needs any more.
+// remember records the batch and its statuses as the last of its origin. It returns the statuses of the previous batch, whose
+// memory the caller may reuse.
 func (st *state) remember(b Batch, index uint64, statuses []Status) (unused []Status) {
 	o := st.origins[b.Origin]
 	if o == nil {

@@ -40,7 +40,7 @@ type outbox struct {
 	// Not replicated.
 	written int64 // rows that were appended to this outbox, in this process
 
-	smallRenewals int64 // among them: see [SmallRenewalSeconds]
+	smallRenewals int64 // among the written rows: see [SmallRenewalSeconds]
 
 	spool   spool
 	spooled int             // so many of the sealed blocks, from the first, are on disk
@@ -173,7 +173,7 @@ func (o *outbox) last() uint64 {
 // rows counts what PostgreSQL does not have.
 func (o *outbox) rows() int64 { return o.owed.rows + o.open.rows - o.openAcked.rows }
 
-// bytes is their size.
+// bytes returns the size of the entries that PostgreSQL does not have.
 func (o *outbox) bytes() int64 { return o.owed.bytes + o.open.bytes - o.openAcked.bytes }
 
 // windowBytes is the size of what PostgreSQL has.
@@ -234,16 +234,16 @@ func (o *outbox) after(index uint64, rowsMax int) (blocks []outboxBlock) {
 
 // OutboxBatch is a run of whole outbox entries.
 type OutboxBatch struct {
-	Index   uint64 // of the last entry
-	Rows    int
-	Records [][]byte // encoded records, to be read with [NextRecord]; shared, never written
-	Indexes []uint64 // of the entries, one for each element of Records
-	Times   []int64  // when each was applied, in Unix seconds
+	Index   uint64   // the log index of the last entry
+	Rows    int      // the number of records in all entries
+	Records [][]byte // the encoded records of each entry, to be read with [NextRecord]; do not modify them
+	Indexes []uint64 // the log index of each entry, parallel to Records
+	Times   []int64  // when each entry was applied, in Unix seconds
 }
 
-// OutboxNext returns the entries above index that are still here, whole, stopping before
-// rowsMax is exceeded unless the first alone is larger, and at [Machine.OutboxReach]. ok is
-// false when there are none. It may read from disk.
+// OutboxNext returns the next whole outbox entries above index, with at most rowsMax rows unless the first entry alone has
+// more. It returns no entry beyond [Machine.OutboxReach], and does not report entries that were dropped: see
+// [Machine.OutboxDropped]. ok is false if there is no entry to return. OutboxNext may read from disk.
 func (m *Machine) OutboxNext(index uint64, rowsMax int) (b OutboxBatch, ok bool) {
 	m.mu.RLock()
 	blocks, reach := m.mu.state.outbox.after(index, rowsMax), m.mu.state.outbox.reach
@@ -275,15 +275,15 @@ func (m *Machine) OutboxAcked() uint64 {
 type OutboxProgress struct {
 	Last, Acked uint64 // see [Machine.OutboxLast] and [Machine.OutboxAcked]
 
-	// Counters of rows that begin anywhere, and anew when a snapshot is restored. Their difference is
-	// what PostgreSQL does not have.
+	// Written and Copied count rows. They begin at an arbitrary value, and begin again when a snapshot is restored. Their
+	// difference is the number of rows that PostgreSQL does not have.
 	Written, Copied int64
 
-	SmallRenewals int64 // among the rows written: see [SmallRenewalSeconds]
+	SmallRenewals int64 // how many written rows are small renewals: see [SmallRenewalSeconds]
 }
 
-// OutboxProgress returns the machine's. It counts by the entry, because a slow copy may take a minute for a block. It
-// may read from disk.
+// OutboxProgress returns how far the machine's outbox has been written and copied. It counts by entry and not by block,
+// because a slow copy may take a minute for one block. It may read from disk.
 func (m *Machine) OutboxProgress() OutboxProgress {
 	m.mu.RLock()
 	o := m.mu.state.outbox
@@ -301,25 +301,24 @@ func (m *Machine) OutboxProgress() OutboxProgress {
 	return p
 }
 
-// OutboxDropped returns the index up to which entries have left the outbox. All later
-// ones are there, also those that PostgreSQL has.
+// OutboxDropped returns the index up to which entries have left the outbox. The outbox holds all later entries, including
+// those that PostgreSQL has.
 func (m *Machine) OutboxDropped() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.outbox.dropped
 }
 
-// OutboxReach returns the index that PostgreSQL cannot be beyond, if it has its entries from
-// this log: the last one of a term in which there was an acknowledgement.
+// OutboxReach returns the highest index that PostgreSQL can have received from this log: the index of the last entry of the
+// latest term that had an acknowledgement. A database that is further has its entries from another log.
 func (m *Machine) OutboxReach() uint64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.outbox.reach
 }
 
-// OutboxIsFull reports whether Apply would refuse a batch now, or this machine's disk
-// does not keep up with what its memory has no room for. A leader asks before it
-// proposes a batch, so that a full outbox does not fill the log as well.
+// OutboxIsFull reports whether Apply would refuse a batch now, or spooling has fallen so far behind that memory holds more
+// than [Spool.FloodBytes]. A leader asks before it proposes a batch, so that a full outbox does not fill the log as well.
 func (m *Machine) OutboxIsFull() bool {
 	b := m.lockBoard()
 	wasFull := b.full

@@ -15,9 +15,9 @@ import (
 type outboxBlock struct {
 	outboxPart
 	first uint64 // index of the first entry
-	last  uint64 // and of the last
+	last  uint64 // index of the last entry
 	from  int64  // the machine's time when the first entry was applied, Unix seconds
-	till  int64  // the same of the last one
+	till  int64  // the machine's time when the last entry was applied
 	crc   uint32 // CRC32C of the data
 
 	data   []byte // the entries' encodings; nil: they are in the file

@@ -1,16 +1,17 @@
 package fsm
 
-// OutboxShare is what splits have left of a shard's users, and in its outbox.
+// OutboxShare says how often splits have halved a shard's users, and how much of its outbox predates its last split.
 type OutboxShare struct {
-	Halvings    int // the splits that its users have gone through
-	OwnHalvings int // those of them in which it was the parent
+	Halvings    int // how many splits the shard's users have gone through
+	OwnHalvings int // in how many of these splits the shard was the parent
 
-	// The entries from before its own last split, which have its children's users too. A sealed block counts whole.
-	HeldBytes int64 // in the window or owed
-	OwedBytes int64 // that PostgreSQL does not have
+	// HeldBytes and OwedBytes measure the entries from before the shard's own last split, which also have the users of its
+	// children. A sealed block counts in full.
+	HeldBytes int64 // all such entries that the outbox holds
+	OwedBytes int64 // the entries among them that PostgreSQL does not have
 }
 
-// OutboxShare returns the machine's. It reads nothing from disk.
+// OutboxShare returns the shard's current [OutboxShare]. It reads nothing from disk.
 func (m *Machine) OutboxShare() OutboxShare {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -55,15 +55,16 @@ func (o *outbox) reopen(b outboxBlock) {
 	o.countOpen()
 }
 
-// Horizon says how far back the user IDs in a machine go, and so those in a snapshot of it.
+// Horizon says how old the user IDs in a machine's outbox can be, and therefore the IDs in a snapshot of the machine.
 type Horizon struct {
-	Index   uint64 // of the last entry applied
+	Index   uint64 // the index of the last entry applied
 	Dropped uint64 // see [Machine.OutboxDropped]
-	Time    int64  // of the machine, Unix seconds
-	Window  int64  // when the oldest entry that PostgreSQL has was applied; 0: the outbox has none
+	Time    int64  // the machine's time, Unix seconds
+	Window  int64  // when the oldest outbox entry that PostgreSQL has was applied; 0: the outbox has no such entry
 }
 
-// Since returns an instant before which PostgreSQL had none of the writes whose IDs the machine has, or will have.
+// Since returns Window, or Time if Window is 0. Every user ID that the machine holds, now or later, comes from a write that
+// PostgreSQL did not have before that instant.
 func (h Horizon) Since() int64 {
 	if h.Window > 0 {
 		return h.Window
@@ -71,7 +72,7 @@ func (h Horizon) Since() int64 {
 	return h.Time
 }
 
-// Horizon returns the machine's.
+// Horizon returns the machine's current [Horizon].
 func (m *Machine) Horizon() Horizon {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

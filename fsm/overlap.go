@@ -11,24 +11,23 @@ import (
 // OverlapTitlesMax bounds the segments of one [Machine.Overlap].
 const OverlapTitlesMax = 8
 
-// ErrOverlapBusy says that an overlap or an audience would need too much memory, since too much was written
-// meanwhile. It can be tried again.
+// ErrOverlapBusy means that the count of an overlap or an audience was abandoned, because concurrent writes made it need too
+// much memory. The caller may try again.
 var ErrOverlapBusy = errors.New("too much is being written to count an overlap or an audience now")
 
-// Overlap is how many users some segments have, and have in common, at one index.
+// Overlap holds the sizes of some segments, of their intersection and of their union, at one log index.
 type Overlap struct {
-	Index        uint64
-	Segments     []int64 // the size of each, in the order of the titles
-	Intersection int64   // users who are in all of them
-	Union        int64   // users who are in any of them
+	Index        uint64  // the log index at which the users were counted
+	Segments     []int64 // the size of each segment, in the order of the titles
+	Intersection int64   // users who are in all of the segments
+	Union        int64   // users who are in any of the segments
 }
 
-// Overlap counts, among the live memberships at now (Unix seconds) of 2 to
-// [OverlapTitlesMax] distinct segments, as they are together at one index, without
-// holding up Apply. A segment that does not exist is empty. A now before one given
-// earlier reads as that one.
+// Overlap counts the users of 2 to [OverlapTitlesMax] distinct segments, of their intersection and of their union. It reads
+// the live memberships at one log index, without holding up Apply. A segment that does not exist counts as empty. now is as
+// for [Machine.Counts].
 //
-// It returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
+// Overlap returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
 func (m *Machine) Overlap(ctx context.Context, now int64, titles []string) (Overlap, error) {
 	if len(titles) == 0 {
 		return Overlap{Index: m.Index()}, nil

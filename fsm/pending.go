@@ -2,8 +2,9 @@ package fsm
 
 import "headcount/internal/audience"
 
-// Pending counts, for each title, the members that last beyond the Unix time horizon, and the writes after the entry cursor.
-// It returns nil if some writes have left the outbox, or if it has many more than rowsMax. It may read from disk.
+// Pending counts, for each title, the members whose memberships last beyond the Unix time horizon, and the writes in the
+// outbox after the index cursor. It also returns the shard's [Shape]. The slice is nil if some of those writes have left the
+// outbox, or if there are many more than rowsMax of them. Pending may read from disk.
 func (m *Machine) Pending(horizon int64, cursor uint64, titles []string, rowsMax int) ([]audience.Pending, Shape) {
 	pending, byTitle := make([]audience.Pending, len(titles)), make(map[string]*audience.Pending)
 	m.mu.RLock()

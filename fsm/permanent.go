@@ -16,11 +16,11 @@ const neverBucket = table.Never
 
 // The expiries of a permanent membership or suppression.
 const (
-	// Never is that of an [OpPut], an [OpSuppress] and a [Membership].
+	// Never is the expiry of a permanent [OpPut], [OpSuppress] or [Membership].
 	Never = record.Never
 
-	// NeverLoaded is that of a load. Older logs may have loads with any instant that PostgreSQL can store,
-	// and these must be out of range on replay as they were at first.
+	// NeverLoaded takes the place of Never in the load ops. Older logs may have loads with any instant that PostgreSQL can
+	// store, and a replay must still find those instants out of range.
 	NeverLoaded = 1 << 61
 )
 

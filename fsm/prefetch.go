@@ -26,7 +26,7 @@ type upcoming struct {
 	bucket  uint32   // in which a put ends
 	inReach bool     // see bucketOf
 	toDraft bool     // the limit of segments does not hold
-	segment *segment // with that title when it was prefetched, nil: none
+	segment *segment // the record's segment when it was prefetched; nil: none
 
 	orderKey order.Key // of an ordered record
 

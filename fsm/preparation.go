@@ -13,8 +13,8 @@ import (
 const backlogMax = 2 << 20
 
 var (
-	// ErrNotPreparing says that the state for which a [Preparation] was made is no more: it has split, or a snapshot
-	// has taken its place.
+	// ErrNotPreparing means that the state for which a [Preparation] was made no longer exists: the shard has split, or has
+	// restored a snapshot.
 	ErrNotPreparing = errors.New("the state that was being divided has been replaced")
 
 	errBacklog   = errors.New("the child's snapshot could not be written as fast as its memberships changed")
@@ -37,8 +37,9 @@ type Preparation struct {
 	failure error // why there is no snapshot
 }
 
-// PrepareSplit begins to prepare the next split. That cannot be taken back, and nothing is swept until the split is
-// applied. The snapshot goes to w.
+// PrepareSplit begins to prepare the next split, which creates the shard child, and directs the child's first snapshot to w.
+// Call [Preparation.Advance] to do the work. A preparation cannot be undone, and the machine sweeps nothing until the split
+// is applied. If the split has begun already, [Preparation.Failure] says so.
 func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 	older := m.WritesOlder()
 	m.mu.Lock()
@@ -66,8 +67,9 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 	return p
 }
 
-// Advance does the work that there is, and yields to writes meanwhile. Entries that are applied meanwhile or later
-// bring a little more. It returns [ErrNotPreparing] or ctx's error. If the snapshot fails, it goes on without.
+// Advance does all the work that is pending, yielding to writes, and returns nil when none is left. Entries that are applied
+// meanwhile or later add a little work, so it may be called again. Its errors are [ErrNotPreparing] and ctx's. If writing the
+// snapshot fails, Advance continues to divide the memberships: see [Preparation.Failure].
 func (p *Preparation) Advance(ctx context.Context) error {
 	p.mayPass = true
 	for pacer := pace.New(); ctx.Err() == nil; pacer.Yield(ctx) {
@@ -78,7 +80,8 @@ func (p *Preparation) Advance(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Failure says why the snapshot has failed, if it has. Nothing more is written then.
+// Failure returns the error that stopped the writing of the child's snapshot, or nil. After an error, nothing more is
+// written.
 func (p *Preparation) Failure() error { return p.failure }
 
 func (p *Preparation) step() (more bool, err error) {
@@ -115,8 +118,8 @@ func (p *Preparation) writeBacklog() {
 	}
 }
 
-// Finish completes the snapshot of the machine that the split has handed out, which must not have applied an entry.
-// If it fails, the snapshot is of no use, and [Machine.Snapshot] has to write one.
+// Finish completes the snapshot of child, the machine that the split has created. The child must not have applied an entry
+// yet. If Finish returns an error, the snapshot is unusable, and the caller must take one with [Machine.Snapshot].
 func (p *Preparation) Finish(child *Machine) error {
 	if p.state == nil || child != p.state.division.child || child.config.Shard != p.child {
 		return errNotOfThis
@@ -139,9 +142,9 @@ func (p *Preparation) Finish(child *Machine) error {
 // backlog is what has happened to the table of a half, and is not in its snapshot yet. A nil backlog keeps nothing.
 type backlog struct {
 	added   parcel             // leaves, as they were when all their rows had moved there
-	changed []table.Membership // in those, by entries; bucket 0: removed
+	changed []table.Membership // changes that entries have made to those leaves; bucket 0: removed
 	next    uint64             // the first bits at which the next leaf begins
-	whole   bool               // there is none
+	whole   bool               // there is no next leaf
 	lost    bool               // it keeps nothing more
 }
 

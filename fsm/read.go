@@ -9,18 +9,18 @@ import (
 	"headcount/fsm/internal/table"
 )
 
-// Membership is one segment of a user.
+// Membership is one segment that a user is in, with its expiry.
 type Membership struct {
-	Segment string
-	Expiry  int64 // Unix seconds, rounded up to the end of its bucket, or [Never]
+	Segment string // the title; "" for a suppression, see [Machine.LookUp]
+	Expiry  int64  // Unix seconds, rounded up to the end of its bucket, or [Never]
 }
 
-// Counts calls visit with the number of live memberships of every segment that
-// has any, and returns the index they belong to. The order differs between replicas,
-// and stays the same until segments come or go. now is in Unix seconds; a now up to
-// five minutes before one given earlier reads as that one, and one further back as
-// itself: the clock was set back. visit is called under a lock that Apply needs: it must
-// be quick and must not call back.
+// Counts calls visit with the number of live memberships of every segment that has any, and returns the log index of these
+// counts. The order differs between replicas, and stays the same until segments come or go. visit runs under a lock that
+// Apply needs: it must be quick and must not call the machine.
+//
+// now is in Unix seconds. If it is up to five minutes before the now of an earlier read, the earlier read's now is used, so
+// that counts do not go back in time. A now that is further back is used as given, because the clock was set back.
 //
 // Counts does not wait for an entry that is being applied, unless a bucket has ended since the last read.
 func (m *Machine) Counts(now int64, visit func(title string, count int64)) (index uint64) {
@@ -34,7 +34,8 @@ func (m *Machine) Counts(now int64, visit func(title string, count int64)) (inde
 	return b.index
 }
 
-// Count returns the number of live memberships of one segment at now. It waits no more than [Machine.Counts].
+// Count returns the number of live memberships of one segment, 0 if it does not exist, and the log index of that count. It
+// treats now, and waits for Apply, as [Machine.Counts] does.
 func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
 	b := m.boardAt(now)
 	defer b.RUnlock()
@@ -44,19 +45,20 @@ func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
 	return count, b.index
 }
 
-// User returns the live memberships of a user at now, sorted by segment.
+// User returns the live memberships of a user, sorted by segment. now is as for [Machine.Counts].
 func (m *Machine) User(now int64, id []byte) []Membership {
 	return WithoutSuppression(m.LookUp(now, id))
 }
 
-// LookUp is [Machine.User], but gives a suppressed user one membership without a title, until the suppression ends.
+// LookUp is like [Machine.User], but also reports a suppression: as a first membership with an empty title, whose expiry is
+// the end of the suppression.
 func (m *Machine) LookUp(now int64, id []byte) []Membership {
 	held := m.row(now, id)
 	slices.SortFunc(held, func(a, b Membership) int { return strings.Compare(a.Segment, b.Segment) })
 	return held
 }
 
-// WithoutSuppression turns a result of [Machine.LookUp] into that of [Machine.User].
+// WithoutSuppression turns a result of [Machine.LookUp] into the result of [Machine.User].
 func WithoutSuppression(held []Membership) []Membership {
 	if len(held) == 0 || held[0].Segment != "" {
 		return held
@@ -97,7 +99,8 @@ func (st *state) mappedBytes() int64 {
 	return bytes
 }
 
-// UsedBytes returns how much of it is not free, in bytes. It leaves out what is there twice until a split is over.
+// UsedBytes returns how much of [Machine.MappedBytes] is in use, plus an estimate for the targets of uploads. It leaves out
+// the second copies that exist while a split is prepared.
 func (m *Machine) UsedBytes() int64 {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -152,38 +155,38 @@ func (r readMarks) at(now int64) uint32 {
 	return ended
 }
 
-// HasListOps reports whether a record was applied that only programs with version 6 of snapshots know:
-// one that emptied or replaced a segment, or suppressed a user.
+// HasListOps reports whether the state needs snapshot version 6 or later. That is so once a record has emptied, replaced or
+// loaded a segment, suppressed a user, lifted a suppression or begun an upload, and after a split.
 func (m *Machine) HasListOps() bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	return m.mu.state.extended
 }
 
-// Stats is a consistent look at the machine.
+// Stats holds figures about a machine that all belong to one log index.
 type Stats struct {
-	Index       uint64
-	Digest      uint64 // equal on every replica at this index
-	Time        int64  // Unix seconds
-	Watermark   int64  // Unix seconds: the end of the last drained bucket
-	LastTick    int64  // Unix seconds
+	Index       uint64 // the index of the last entry applied
+	Digest      uint64 // a checksum of the replicated state, equal on every replica at this index
+	Time        int64  // the machine's time, Unix seconds
+	Watermark   int64  // the end of the last drained bucket, Unix seconds
+	LastTick    int64  // the scheduled instant of the last tick, Unix seconds
 	Settings    Settings
-	Memberships int64 // stored, expired but undrained ones included
-	Suppressed  int64 // users, until a tick finds that their time is over
-	Segments    int   // that count against the limit
-	OutboxRows  int64
-	OutboxBytes int64
-	OutboxSince int64  // Unix seconds; when the oldest entry of the outbox was applied, 0 if it is empty
-	OutboxAcked uint64 // see OutboxAcked
+	Memberships int64  // stored memberships, including expired ones that are not drained yet
+	Suppressed  int64  // suppressed users, including expired suppressions that are not drained yet
+	Segments    int    // segments that count against [Settings.SegmentsMax]
+	OutboxRows  int64  // rows that PostgreSQL does not have
+	OutboxBytes int64  // the size of those rows
+	OutboxSince int64  // when the oldest entry that PostgreSQL lacks was applied, Unix seconds; 0: it lacks none
+	OutboxAcked uint64 // see [Machine.OutboxAcked]
 
-	OutboxWindowBytes int64 // of entries that PostgreSQL has
-	OutboxMemoryBytes int64 // of both, what is not on disk; differs between replicas
+	OutboxWindowBytes int64 // the size of the outbox entries that PostgreSQL has
+	OutboxMemoryBytes int64 // the size of all outbox entries that are in memory; differs between replicas
 
-	OrderValues int64 // that are remembered, or over and not swept yet
-	OrderBytes  int64 // their memory; differs between replicas
+	OrderValues int64 // order values that are remembered, or expired and not swept yet
+	OrderBytes  int64 // the memory of the order values; differs between replicas
 }
 
-// Stats returns a consistent look at the machine. It is cheap: nothing is visited.
+// Stats returns the machine's current figures. It is cheap, because it visits no membership.
 func (m *Machine) Stats() Stats {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

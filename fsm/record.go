@@ -14,16 +14,16 @@ type Op uint8
 
 // The ops. Their values are written to the log: never renumber them.
 const (
-	OpPut    Op = 1 // hold the membership until Expiry, or later if it already is
+	OpPut    Op = 1 // hold the membership until Expiry; a later expiry stays
 	OpDelete Op = 2 // end one membership
 	OpErase  Op = 3 // end every membership of the user
 
-	// Those before version 6 of snapshots know none of these.
+	// Programs before snapshot version 6 do not know the next three ops.
 	OpSuppress Op = 4 // end every membership of the user, and refuse new ones until Expiry
 	OpEmpty    Op = 5 // end every membership of the segment
-	OpReplace  Op = 6 // end them, and give the segment those of With, which is gone then
+	OpReplace  Op = 6 // replace the memberships of the segment with those of With, which ceases to exist
 
-	// These bring back what PostgreSQL has: see load.go. Nodes before version 6 know none of them.
+	// The load ops restore data from PostgreSQL: see load.go. Nodes before version 6 do not know them.
 	OpLoadMember      Op = 7 // OpPut, whatever the limit of segments
 	OpLoadSuppression Op = 8 // OpSuppress
 	OpLoadSegment     Op = 9 // OpReplace, in this shard alone
@@ -36,27 +36,28 @@ const (
 	// ordered.go. Nodes before version 14 do not know it.
 	opOrdered Op = 11
 
-	// Nodes before version 17 know none of these: see upload.go. They are in no outbox.
-	opUploaded    Op = 12 // in no [Record]; in the log it stands before a record of an upload, with the ID of that
+	// Nodes before version 17 do not know the upload ops: see upload.go. They are in no outbox.
+	opUploaded    Op = 12 // in no [Record]; in the log it stands before a record of an upload, with the upload's ID
 	OpBeginUpload Op = 13 // remember the erasures from now on; Number is higher for a newer upload
 	OpAddTarget   Op = 14 // apply the writes to the segment to a draft too
 	OpEndUpload   Op = 15 // forget the upload
 
-	// Nodes before version 18 know neither.
+	// Nodes before version 18 do not know the next two ops.
 	OpUnsuppress Op = 16 // end the user's suppression
 	OpLoadLifted Op = 17 // OpUnsuppress, and then OpLoadSuppression unless Expiry has passed
 )
 
-// Record is one requested change. Its names alias the buffer they were decoded from.
+// Record is one requested change. In a decoded record, ID, Segment and With alias the buffer that it was decoded from.
 type Record struct {
 	Op      Op
-	Window  uint32 // of an ordered put or delete, whose value is Number: for how many seconds that is remembered; else 0
-	Expiry  int64  // Unix seconds, >= 0; puts and suppressions
-	ID      []byte // of the user, or the [UserHash] in a load; empty where the record is about a segment
-	Segment []byte // empty where it is about the whole user
+	Window  uint32 // for how many seconds the order value in Number is remembered; 0: the record is not ordered
+	Expiry  int64  // when a put or a suppression ends, Unix seconds, >= 0
+	ID      []byte // the user's ID, or the [UserHash] in a load; empty if the record is about a whole segment
+	Segment []byte // the segment's title; empty if the record is about the whole user
 
-	// Of replacements and loads. A replacement takes effect if its Number is above the last one's. That of a load is
-	// the index up to which PostgreSQL had the shard.
+	// With and Number serve replacements and loads. A replacement takes effect only if its Number is above that of the last
+	// replacement. In a load, Number is the index up to which PostgreSQL had the shard. Number also holds the order value of
+	// an ordered record, and the number of an [OpBeginUpload].
 	With   []byte // title of the segment that takes the place of Segment
 	Number uint64
 
@@ -100,9 +101,9 @@ func AppendRecord(dst []byte, r Record) []byte {
 
 func appendName(dst, name []byte) []byte { return append(append(dst, byte(len(name))), name...) }
 
-// IsWholeSegment reports whether a record with this op is about a whole segment. It must be alone in
-// its batch: Apply looks up several records of a batch before it applies the first. Only those of
-// [OpLoadSegment] may share one with each other.
+// IsWholeSegment reports whether a record with this op is about a whole segment. Such a record must be alone in its batch,
+// because Apply looks up several records of a batch before it applies the first. The exception is a batch that has only
+// [OpLoadSegment] records.
 func (o Op) IsWholeSegment() bool { return o == OpEmpty || o == OpReplace || o == OpLoadSegment }
 
 // IsPut reports whether a record with this op adds or renews a membership for a client. The order of such records makes
@@ -117,7 +118,8 @@ func (o Op) hasSegment() bool {
 	return uint32(without)>>o&1 == 0
 }
 
-// NextRecord decodes the first record of data and returns what follows it.
+// NextRecord decodes the first record of data, and returns it with the bytes that follow. The record aliases data. NextRecord
+// returns an error if data is empty or the record is malformed.
 func NextRecord(data []byte) (r Record, rest []byte, err error) {
 	rest, err = r.decode(data)
 	return r, rest, err
@@ -243,8 +245,8 @@ func nextName(data []byte) (name, rest []byte, err error) {
 	return data[1 : 1+n : 1+n], data[1+n:], nil
 }
 
-// checkRecords reports whether data is exactly count well-formed records, and whether one of them is
-// about a whole segment, unless all load one.
+// checkRecords returns an error unless data is exactly count well-formed records. whole reports that a record is about a
+// whole segment, and that not all records are [OpLoadSegment].
 func checkRecords(data []byte, count int) (whole bool, err error) {
 	var r Record
 	allLoad := true

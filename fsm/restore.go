@@ -11,15 +11,16 @@ import (
 	"headcount/fsm/internal/order"
 )
 
-// Restore replaces the state by that of a snapshot. It builds the new state aside
-// and swaps it in only when every frame, every count and the digest are right;
-// otherwise the machine is as it was. It implements [raft.FSM].
+// Restore replaces the machine's state with a snapshot, and closes r. It implements [raft.FSM]. It builds the new state
+// beside the old one, and switches only if every frame, every count and the digest are right. Otherwise it returns an error
+// that wraps [ErrSnapshot], and the machine is unchanged.
 func (m *Machine) Restore(r io.ReadCloser) error { return m.restore(r, 0, func() {}) }
 
-// ErrTooLarge says that [Machine.RestoreWithin] has given up.
+// ErrTooLarge means that a snapshot needs more memory than [Machine.RestoreWithin] was allowed to use.
 var ErrTooLarge = errors.New("it needs more memory than it may take")
 
-// RestoreWithin is [Machine.Restore], but gives up as soon as the new state's [Machine.UsedBytes] exceed a bound; 0: never.
+// RestoreWithin is like [Machine.Restore], but fails with [ErrTooLarge] as soon as the new state's [Machine.UsedBytes]
+// exceeds bytesMax. A bytesMax of 0 means no limit.
 func (m *Machine) RestoreWithin(r io.ReadCloser, bytesMax int64) error {
 	return m.restore(r, bytesMax, func() {})
 }
@@ -45,7 +46,7 @@ func (m *Machine) restore(r io.ReadCloser, bytesMax int64, accepted func()) erro
 type restoredSegment struct {
 	*segment
 	members int64
-	named   bool // its frame has come. Before that, only members of it have
+	named   bool // the segment's frame has been read, and not only its members
 }
 
 // restorer reads the frames of one snapshot into a state.

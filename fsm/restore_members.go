@@ -50,7 +50,7 @@ func (x *restorer) addChanges(d *decoder) error {
 	return nil
 }
 
-// change puts a membership in the place of an earlier one, or removes that if the bucket is 0.
+// change replaces an earlier membership, or removes it if the bucket is 0.
 func (x *restorer) change(to table.Membership) error {
 	var p table.Place
 	switch x.state.table.Find(&p, to.Key, to.Segment); {
@@ -161,7 +161,8 @@ func (st *state) isStored(x *table.Membership) bool {
 	return st.mayHold(x.Bucket) && int(x.Segment) < len(st.numbered) && st.numbered[x.Segment] != nil
 }
 
-// visitStored visits all such memberships of a range, some at a time, and reports whether the table has others.
+// visitStored visits the memberships of a range for which isStored holds, some at a time, and reports whether the table has
+// others.
 func (st *state) visitStored(keys table.Range, visit func([]table.Membership)) (others bool) {
 	var members []table.Membership
 	for leaf := range st.table.In(keys) {

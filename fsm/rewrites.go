@@ -26,8 +26,9 @@ func (r *rewrites) note(index uint64, record *Record) {
 	}
 }
 
-// Rewritten reports whether an entry after an index has emptied or replaced one of the segments, if this replica knows.
-// Unlike [BacklogReader.Read], it needs no outbox.
+// Rewritten reports whether an entry above the index after has emptied or replaced one of the segments. known is false if
+// this replica cannot tell, because it has not applied all those entries itself or has forgotten them. Unlike
+// [BacklogReader.Read], Rewritten needs no outbox.
 func (m *Machine) Rewritten(after uint64, titles []string) (rewritten, known bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -24,8 +24,8 @@ func (st *state) putRounded(u *upcoming) (s Status, isNews bool) {
 	return s, isNews && s != Unchanged
 }
 
-// SmallRenewalSeconds bounds a small renewal: one that costs PostgreSQL a row, and moves the expiry by less than this.
-// A step of this length saves nearly all of them.
+// SmallRenewalSeconds defines a small renewal: a put that costs PostgreSQL a row, but moves the expiry by less than this many
+// seconds. A write.expiry_step of this length avoids nearly all small renewals.
 const SmallRenewalSeconds = 3600
 
 // noteRenewal counts a put that gives a row and moves an expiry by so many buckets, if that is a small renewal. Those of

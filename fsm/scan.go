@@ -32,13 +32,13 @@ type scan struct {
 	machine *Machine
 	parts   []*scanPart
 	team    pace.Team
-	lost    atomic.Bool // the view of one is
+	lost    atomic.Bool // a part has lost its view
 	index   uint64
 	content uint64       // see [audience.Pass.Content]
 	worked  atomic.Int64 // nanoseconds, by all parts
 	terms   []audience.Term
 	after   uint32         // only memberships that end after this bucket count
-	numbers int            // above that of every segment
+	numbers int            // above the number of every segment
 	watched map[int]uint32 // the numbers of the segments that exist, by title
 	hinted  bool           // all users of the terms are in the leaves of hints
 	hints   []uint32

@@ -24,10 +24,10 @@ type scanPart struct {
 	sieve *table.Sieve // has a set for each title
 	sets  userSets
 
-	users, counts []int64 // its share of the scan's
+	users, counts []int64 // what this part adds to the scan's users and counts
 }
 
-// run reads the view until that or ctx ends, and closes it.
+// run reads the view to its end or until ctx ends, and closes the view.
 func (p *scanPart) run(ctx context.Context) error {
 	s, began := p.scan, time.Now()
 	defer p.view.close()

@@ -125,7 +125,7 @@ func (st *state) hasRoomFor(title []byte) bool {
 	return uint64(len(st.segments)-len(st.drafts)) < st.settings.SegmentsMax || st.segments[string(title)] != nil
 }
 
-// name gives a segment its title. Without one, it is that of the suppressed users.
+// name gives a segment its title. The segment with the empty title holds the suppressed users.
 func (st *state) name(s *segment, title string) {
 	s.title, s.hidden = title, title == "" || isOfTombstones(title)
 	switch {

@@ -12,16 +12,18 @@ const (
 	settledBytesMax = 2 << 20
 )
 
-// Settled counts the memberships that a database must have although it lacks the end of the outbox.
+// Settled holds the counts of the memberships that a database must have even though it lacks the backlog: the last entries of
+// the outbox.
 type Settled struct {
-	Index   uint64
-	Counts  map[string]int64    // by title, without what is Written
-	Written map[string][]string // by user ID, the titles in that end of the outbox; "" stands for all
-	Changed []string            // the titles that it empties or replaces, whose counts mean nothing
+	Index   uint64              // the log index of the counts
+	Counts  map[string]int64    // memberships by title, without those that Written names
+	Written map[string][]string // by user ID, the titles that the backlog writes; "" stands for all titles
+	Changed []string            // the titles that the backlog empties or replaces; their counts mean nothing
 }
 
-// Settled counts those that last beyond an instant, for a database that has the entries up to cursor. It reports false if
-// the database lacks too much, or the instant has passed. It may read from disk.
+// Settled counts the memberships that last beyond the Unix time at, and that a database must have if it has the outbox up to
+// the index cursor. ok is false if the backlog is too large or partly dropped, or if reads have already passed at. Settled
+// may read from disk.
 func (m *Machine) Settled(cursor uint64, at int64) (s Settled, ok bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -79,12 +79,12 @@ type snapshot struct {
 	seeds    map[uint32]uint64 // of emptied segments that are not swept yet, by number
 }
 
-// Snapshot takes a snapshot without copying memberships: Apply keeps what it overwrites until
-// that part of the table has been persisted.
-// It implements [raft.FSM].
+// Snapshot takes a snapshot without copying memberships: until a part of the table is persisted, Apply keeps the values that
+// it overwrites there. The caller must release the snapshot. Snapshot implements [raft.FSM], and never fails.
 func (m *Machine) Snapshot() (raft.FSMSnapshot, error) { return m.snapshot(m.WritesOlder()), nil }
 
-// PacedSnapshot is like [Machine.Snapshot], but its Persist yields to writes. It takes longer, so Apply keeps more.
+// PacedSnapshot is like [Machine.Snapshot], but its Persist yields to writes. Persisting takes longer, so Apply keeps more
+// overwritten values.
 func (m *Machine) PacedSnapshot() raft.FSMSnapshot {
 	s := m.snapshot(m.WritesOlder())
 	s.pace = pace.New()

@@ -82,7 +82,7 @@ func (s *snapshot) writeMembers(f *frameWriter) error {
 	return nil
 }
 
-// readMembers adds the next memberships that belong in the snapshot. That is hurried from the moment at which the
+// readMembers adds the next memberships that belong in the snapshot. The snapshot is hurried from the moment at which the
 // view holds much memory: undo records, or the leaves that a division has moved.
 func (s *snapshot) readMembers(v view, p *parcel) (more bool) {
 	v.lock()

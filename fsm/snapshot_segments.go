@@ -54,7 +54,7 @@ func (st *state) beforeChange(s *segment) {
 	}
 }
 
-// writeSegments writes each segment, after its histogram if the snapshot has those.
+// writeSegments writes each segment, after its histogram if the snapshot has histograms.
 func (s *snapshot) writeSegments(f *frameWriter) error {
 	for _, seg := range s.segments {
 		for part := range slices.Chunk(s.takeHistogram(seg.number), histogramBytesPerFrame) {
@@ -79,7 +79,7 @@ func (s *snapshot) takeHistogram(number uint32) (stored []byte) {
 	return stored
 }
 
-// releaseHistograms leaves those out of the snapshot that it has not written yet.
+// releaseHistograms gives up the histograms that the snapshot has not written yet.
 func (s *snapshot) releaseHistograms() {
 	if h := s.histograms; h != nil {
 		s.machine.mu.Lock()

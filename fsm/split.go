@@ -6,13 +6,14 @@ import (
 	"sync"
 )
 
-// AppendSplit appends the entry that gives half of the shard's users to a new one. A second such entry changes nothing.
+// AppendSplit appends the entry that gives half of the shard's users to the new shard child, whose number must be above the
+// parent's. A second entry for the same child changes nothing.
 func AppendSplit(dst []byte, child uint32) []byte {
 	return binary.AppendUvarint(append(dst, commandVersion, kindSplit), uint64(child))
 }
 
-// OnSplit has Apply call adopt at each split, before this machine gives up the child's users. adopt may call build
-// once, for the child's machine, whose Apply waits until adopt has returned. OnSplit is called before the first Apply.
+// OnSplit sets the function that Apply calls at each split, before this machine gives up the child's users. adopt may call
+// build once to get the child's machine, whose Apply blocks until adopt has returned. Call OnSplit before the first Apply.
 func (m *Machine) OnSplit(adopt func(child uint32, build func() *Machine)) { m.adopt = adopt }
 
 // halve prepares an entry, if it is a new split: it hands out the child, and returns the memberships that stay. What

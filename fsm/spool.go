@@ -10,12 +10,11 @@ import (
 	"slices"
 )
 
-// Spool says where an outbox puts the sealed blocks that memory has no room for. Without a directory
-// all stay in memory.
+// Spool says where an outbox puts the sealed blocks that do not fit in memory. If Dir is empty, all blocks stay in memory.
 type Spool struct {
-	Dir         string // exists, and is on a disk with room for Settings.OutboxBytesMax and the window
-	MemoryBytes int64  // of sealed blocks that stay in memory: the newest
-	FloodBytes  int64  // with more of them in memory, because the disk is too slow or full, the outbox is full
+	Dir         string // an existing directory, on a disk with room for Settings.OutboxBytesMax and the window
+	MemoryBytes int64  // how many bytes of the newest sealed blocks stay in memory
+	FloodBytes  int64  // the outbox counts as full if a slow or full disk leaves more sealed bytes in memory
 }
 
 // spoolFileBytes is about the size of a file with blocks, which is deleted as a whole.
@@ -94,20 +93,19 @@ func (o *outbox) replace(b outboxBlock) {
 	}
 }
 
-// UseSpool makes the machine spool its outbox. It is called before anything else. From then on,
-// [Machine.SpoolOutbox] must be called whenever [Machine.OutboxCrowded] has an element.
+// UseSpool makes the machine spool its outbox to disk. Call it before the machine is in use. From then on, call
+// [Machine.SpoolOutbox] whenever [Machine.OutboxCrowded] delivers a value.
 func (m *Machine) UseSpool(s Spool) {
 	m.spool = s
 	m.mu.state.outbox.spool.Spool = s
 }
 
-// OutboxCrowded has an element when there is work for [Machine.SpoolOutbox].
+// OutboxCrowded returns a channel that delivers a value when there is work for [Machine.SpoolOutbox].
 func (m *Machine) OutboxCrowded() <-chan struct{} { return m.crowded }
 
-// SpoolOutbox moves blocks of the outbox to disk, the oldest first, until no more are in
-// memory than [Spool] allows. It is called by one goroutine at a time, and waits for the
-// disk without holding up anything else. After an error everything is as it was, in
-// memory: it may be called again.
+// SpoolOutbox moves blocks of the outbox to disk, oldest first, until memory holds no more than [Spool.MemoryBytes] of sealed
+// blocks. Only one goroutine at a time may call it. It holds no lock while it waits for the disk. If a write fails,
+// SpoolOutbox returns the error, the block stays in memory, and the call may be repeated.
 func (m *Machine) SpoolOutbox() error {
 	for {
 		m.mu.RLock()

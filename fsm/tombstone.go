@@ -18,7 +18,7 @@ type tombstones string
 // tombstonesPrefix is in no valid title.
 const tombstonesPrefix = "\x00tombstones\x00"
 
-// tombstonesOf returns those of a target, or without a title those of the erasures.
+// tombstonesOf names the tombstones of an upload's target or, without a title, the tombstones of its erasures.
 func tombstonesOf(id upload.ID, title string) tombstones {
 	return tombstones(fmt.Sprintf("%s%s%s", tombstonesPrefix, id, sha256.Sum256([]byte(title))))
 }

@@ -7,8 +7,8 @@ import (
 	"headcount/internal/upload"
 )
 
-// An upload's records count as of its beginning, though they arrive later. One that replaces has a draft for each of its
-// targets, and until it has replaced that:
+// An upload's records count as of its beginning, though they arrive later. An upload that replaces has a draft for each of its
+// targets, and until it has replaced the target:
 //
 //	draft = the upload's records so far, followed by the writes of others since the target was named
 //
@@ -22,10 +22,11 @@ import (
 const (
 	targetsMax    = 1 << 18 // of one upload
 	allTargetsMax = 1 << 20
-	targetBytes   = 512 // about the most that one takes of Go's heap
+	targetBytes   = 512 // about the most that one target takes of Go's heap
 )
 
-// draftsMax bounds those of one segment. Each repeats its writes in the outbox, where an entry must fit into a frame.
+// draftsMax bounds the drafts of one segment. Each repeats the segment's writes in the outbox, where an entry must fit into a
+// frame.
 const draftsMax = 16
 
 // openUpload is a shard's part of an upload.
@@ -70,7 +71,7 @@ func (st *state) upload(id upload.ID) *openUpload {
 	return nil
 }
 
-// applyUploaded applies a record of an upload, and leaves in its place the plain one that the outbox gets for it.
+// applyUploaded applies a record of an upload, and leaves in its place the plain record that the outbox gets for it.
 func (st *state) applyUploaded(u *upcoming, news *outboxEntry) (s Status, isNews bool) {
 	r := &u.record
 	id := upload.ID(r.Upload)

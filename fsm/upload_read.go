@@ -8,7 +8,8 @@ import (
 	"headcount/internal/upload"
 )
 
-// UploadProgress returns what the shard knows of an upload, and whether that can replace a segment.
+// UploadProgress returns the shard's tally of an upload, and the stage of the upload's target with this title, which says
+// whether the upload can replace that segment. The stage is [upload.Ended] if the shard does not know the upload.
 func (m *Machine) UploadProgress(id upload.ID, title string) upload.Progress {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -24,7 +25,7 @@ func (m *Machine) UploadProgress(id upload.ID, title string) upload.Progress {
 	return upload.Progress{Tally: up.tally, Stage: cmp.Or(t.stage, upload.Unnamed)}
 }
 
-// Uploads returns those that are open.
+// Uploads returns the IDs of the uploads that are open in this shard, in the order in which they began here.
 func (m *Machine) Uploads() (open []upload.ID) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
@@ -34,7 +35,8 @@ func (m *Machine) Uploads() (open []upload.ID) {
 	return open
 }
 
-// SpentDrafts returns the titles of the drafts that their uploads cannot use any more. It visits all targets.
+// SpentDrafts returns the titles of the draft segments that no upload can use any more, in no particular order. It visits
+// every target of every open upload.
 func (m *Machine) SpentDrafts() []string {
 	m.mu.RLock()
 	defer m.mu.RUnlock()

@@ -21,7 +21,7 @@ func HashUser(hashKey [16]byte, id []byte) (h UserHash) {
 	return h
 }
 
-// ParseUserHash returns the hash with these bytes, and whether there may be one.
+// ParseUserHash converts b to a hash. ok is false if b has the wrong length, or bits that no hash has.
 func ParseUserHash(b []byte) (h UserHash, ok bool) {
 	if len(b) != len(h) {
 		return h, false
@@ -31,8 +31,8 @@ func ParseUserHash(b []byte) (h UserHash, ok bool) {
 	return h, ok
 }
 
-// SpreadOf returns the hash that spreads users over the shards that a cluster is created with. It has the 16 bytes of
-// the hash key with their halves exchanged, so that it says nothing about the key of the user's row.
+// SpreadOf returns the hash of a user ID that chooses among the shards that a cluster was created with. hashKey must have 16
+// bytes. SpreadOf exchanges its halves, so that the result says nothing about the key of the user's row.
 func SpreadOf(hashKey, id []byte) uint64 {
 	return siphash.Hash(binary.LittleEndian.Uint64(hashKey[8:]), binary.LittleEndian.Uint64(hashKey), id)
 }

@@ -33,7 +33,7 @@ type Status struct {
 	ServersCommitted bool
 }
 
-// Status returns what this replica is and has.
+// Status returns this replica's role, term, indexes and configuration.
 func (g *Group) Status() Status {
 	s := Status{
 		Servers: g.Servers(), // first: a change that begins later is then seen below
@@ -96,7 +96,7 @@ func (g *Group) AddNonvoter(ctx context.Context, id string) error {
 	})
 }
 
-// AddVoter gives a node a vote. This node must lead. A node without the group's log is to be a
+// AddVoter gives a node a vote. This node must lead. A node without the group's log must be a
 // nonvoter first: as a voter it would count for the majority while it can confirm nothing.
 func (g *Group) AddVoter(ctx context.Context, id string) error {
 	return g.changeServers(ctx, func() raft.Future {

@@ -80,7 +80,7 @@
 //	an election among slow disks times out for ever       election_timeout.go
 //	a replay reads thousands of entries ahead             replay.go
 //
-// The others are listed where they are made: in [link] for requests between replicas, in [snapstore]
+// The other workarounds are listed where they are made: in [link] for requests between replicas, in [snapstore]
 // for snapshot files, and in [logstore] for the log, with those for raft-wal and bbolt.
 //
 // # Concurrency

@@ -78,7 +78,7 @@ func electionRank(servers []raft.Server, leader, follower raft.ServerID) int {
 }
 
 // checkLeader has a follower's Raft check now whether its leader is silent. It does so when its
-// timeout becomes shorter; so that becomes longer first.
+// timeout becomes shorter; so the timeout is lengthened first.
 func (g *Group) checkLeader() {
 	for _, change := range []time.Duration{1, -1} {
 		// It cannot fail: both are as valid as what was there.
@@ -90,14 +90,14 @@ func (g *Group) checkLeader() {
 }
 
 const (
-	// electionSyncs is a few more than a candidate and a voter make, one after the other, to note the term and the vote.
+	// electionSyncs is a few more syncs than a candidate and a voter make, one after the other, to note the term and the vote.
 	electionSyncs = 16
 	// pacedTimeoutMax is enough for any vote that its request waits for.
 	pacedTimeoutMax = 15 * time.Second
 )
 
-// PaceElections lengthens the election timeout as far as voters need whose syncs take so long. Otherwise each
-// election would be given up before its votes are written. It is for one goroutine.
+// PaceElections lengthens the election timeout to suit voters whose disks need the given time for one sync. Otherwise each
+// election would be abandoned before its votes are written. Only one goroutine may call it.
 func (g *Group) PaceElections(sync time.Duration) {
 	extra := max(min(electionSyncs*sync, pacedTimeoutMax)-g.options.ElectionTimeout, 0)
 	if g.IsLeader() { // Raft also waits so long for a transfer, and takes no writes meanwhile

@@ -59,7 +59,7 @@ type Options struct {
 	Witness   string // a file outside Dir that shows when the group's directory is set back; "": none. It must go with the data
 	Node      string // this node's ID
 	Machine   raft.FSM
-	Seeded    bool // just now, from Machine: that is not restored, and the first election does not wait
+	Seeded    bool // the group was just seeded from Machine: Open skips the restore, and the first election does not wait
 	Fence     Fence
 	Host      *Host // nil: the group shares nothing
 	Transport *transport.Transport
@@ -99,7 +99,7 @@ type Group struct {
 	configMu         sync.Mutex                // held while Raft's timeouts or trailing logs are changed
 	electionExtra    time.Duration             // by which [Group.PaceElections] has lengthened the election timeout
 	snapshotRetry    time.Time                 // belongs to the goroutine that takes snapshots
-	claimed          atomic.Pointer[time.Time] // since when it claims the turn for one; nil: it does not
+	claimed          atomic.Pointer[time.Time] // since when it claims the turn for a snapshot; nil: it does not
 	snapshotWanted   atomic.Bool
 	snapshotFrees    atomic.Bool   // see [Group.FreeDisk]
 	snapshotRequired atomic.Uint64 // an index
@@ -129,9 +129,9 @@ func (g *Group) Bootstrap(voters ...string) error {
 	return nil
 }
 
-// Apply proposes an entry, waits until it is applied here, and returns what the machine
-// answered. The entry is kept. [NotProposed] tells the errors after which it is never applied;
-// after any other it may yet be.
+// Apply proposes an entry, waits until it is applied here, and returns the machine's response. Raft keeps the slice, so the
+// caller must not modify it. If [NotProposed] holds for the error, the entry is never applied. After any other error it may
+// still be.
 func (g *Group) Apply(ctx context.Context, entry []byte) (any, error) {
 	defer g.commits.Since(time.Now())
 	f := g.raft.Apply(entry, proposeTimeout)
@@ -157,8 +157,8 @@ func (g *Group) Barrier(ctx context.Context) error {
 	}
 }
 
-// LastCommand returns the index of the last command that any replica may have applied. A
-// follower's machine may be ahead of the leader's own, whose index applied returns.
+// LastCommand returns the index of the last command that any replica may have applied. applied returns the index of this
+// node's machine, which a follower's machine may be ahead of.
 func (g *Group) LastCommand(applied func() uint64) (uint64, error) {
 	from := applied()
 	for index := g.store.Durable(g.raft.CommitIndex()); index > from; index-- {

@@ -24,7 +24,7 @@ type Host struct {
 	hub     *link.Hub
 }
 
-// OpenHost is called before any group is opened.
+// OpenHost replays the node's journal and returns the host of its groups. Call it before any group is opened.
 func OpenHost(o HostOptions) (_ *Host, err error) {
 	h := &Host{shares: o.Shares}
 	if h.journal, err = logstore.OpenJournal(o.Dir, h.pools); err != nil {
@@ -34,7 +34,7 @@ func OpenHost(o HostOptions) (_ *Host, err error) {
 	return h, nil
 }
 
-// Close is called when all groups are closed.
+// Close stops the hub and closes the journal. Call it after all groups are closed.
 func (h *Host) Close() error {
 	h.hub.Close()
 	return h.journal.Close()

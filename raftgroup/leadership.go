@@ -49,7 +49,7 @@ func (l *leadership) close(r *raft.Raft) {
 }
 
 // Run follows who leads, and calls lead under a context that ends with this node's leadership.
-// Before the next one begins, lead has returned. Run returns when ctx has ended.
+// lead has returned before the next leadership begins. Run returns when ctx has ended.
 func (g *Group) Run(ctx context.Context, lead func(ctx context.Context)) {
 	var leading sync.WaitGroup
 	endTerm := func() {}
@@ -149,7 +149,7 @@ func (g *Group) TransferLeadership(ctx context.Context, to string) error {
 	return g.TransferLeadershipToAny(ctx, []string{to})
 }
 
-// TransferLeadershipToAny does the same with the first of some voters to catch up.
+// TransferLeadershipToAny is like [Group.TransferLeadership], and chooses the first of the voters to catch up.
 func (g *Group) TransferLeadershipToAny(ctx context.Context, voters []string) error {
 	return g.transport.TransferLeadership(ctx, voters, g.options.ElectionTimeout)
 }
@@ -165,7 +165,7 @@ func (g *Group) LeaderFor() time.Duration {
 	return time.Since(g.leadership.mu.began)
 }
 
-// FollowerTerm returns the term with which a node last answered a heartbeat of this one, and a moment at
+// FollowerTerm returns the term with which a node last answered a heartbeat of this node, and a moment at
 // which it had no later term. Both are zero if that is not known.
 func (g *Group) FollowerTerm(node string) (term uint64, at time.Time) {
 	return g.transport.FollowerTerm(raft.ServerID(node))

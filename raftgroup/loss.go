@@ -19,7 +19,7 @@ import (
 //
 // A leader that has replaced that part of its log by a snapshot shows nothing to compare.
 
-// Loss says which committed entry the group's leader lacks, or nil if none is known.
+// Loss returns an error that names a committed entry which the group's leader lacks, or nil if no loss is known.
 func (g *Group) Loss() error {
 	if loss := g.loss.Load(); loss != nil {
 		return *loss

@@ -16,7 +16,7 @@ func (g *Group) WriteMetrics(w io.Writer, prefix, labels string) {
 	fmt.Fprintf(w, "%sleader_changes_total{%s} %d\n", prefix, labels, g.leadership.elected.Load())
 }
 
-// Commits returns how long the calls of [Group.Apply] have taken so far.
+// Commits returns a tally of how long the calls of [Group.Apply] have taken so far.
 func (g *Group) Commits() metric.Tally { return g.commits.Tally() }
 
 // WritingFor returns for how long an append to the log has been waiting for the disk, 0 if none is.

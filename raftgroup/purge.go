@@ -45,7 +45,7 @@ func (g *Group) awaitSnapshot(ctx context.Context, applied func() uint64, state,
 	for ; ctx.Err() == nil; wait.Pause(ctx, purgeLookEvery) {
 		end, err = g.store.FileEnd(last) // again each time: a leader may replace entries that are not committed
 		switch needed := max(state, end); {
-		case err != nil || min(g.snapshots.Covered(), g.raft.AppliedIndex()) >= needed: // one may be stored, and not restored
+		case err != nil || min(g.snapshots.Covered(), g.raft.AppliedIndex()) >= needed: // a snapshot may be stored, and not restored
 			return end, err
 		case applied() >= needed:
 			g.snapshotForPurge.Store(needed)
@@ -57,7 +57,7 @@ func (g *Group) awaitSnapshot(ctx context.Context, applied func() uint64, state,
 // SnapshotsForPurge reports whether a purge waits for the next snapshot.
 func (g *Group) SnapshotsForPurge() bool { return g.snapshots.Covered() < g.snapshotForPurge.Load() }
 
-// cutLog deletes the entries up to an index that a snapshot covers. The caller keeps Raft from taking or installing one.
+// cutLog deletes the entries up to an index that a snapshot covers. The caller keeps Raft from taking or installing a snapshot.
 func (g *Group) cutLog(end uint64) error {
 	first, err := g.log.FirstIndex()
 	if err != nil || first == 0 || first > end {

@@ -8,8 +8,8 @@ import "time"
 // claim it, the one with the newer snapshot steps back, or else the one with the higher ID. A replica that does not
 // answer is not waited for.
 
-// SnapshotClaim returns 0 unless this replica is taking a snapshot or asks for the turn, and then the first index that
-// its last one lacks. See [Options.ClaimOf].
+// SnapshotClaim returns the first index that this replica's last snapshot lacks, while the replica takes a snapshot or asks
+// for its turn. Otherwise it returns 0. See [Options.ClaimOf].
 func (g *Group) SnapshotClaim() uint64 {
 	if g.claimed.Load() == nil {
 		return 0

@@ -44,10 +44,10 @@ func TakeSnapshots(ctx context.Context, groups func() []*Group) {
 	}
 }
 
-// WantSnapshot has [TakeSnapshots] take one although none is due.
+// WantSnapshot makes [TakeSnapshots] take a snapshot of the group even if none is due.
 func (g *Group) WantSnapshot() { g.snapshotWanted.Store(true) }
 
-// RequireSnapshot has [TakeSnapshots] try until there is one that has the entry at an index.
+// RequireSnapshot makes [TakeSnapshots] try until the group has a snapshot that covers index.
 func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) }
 
 // OwesSnapshot reports whether the snapshot that was last required is still missing.
@@ -68,7 +68,7 @@ func (g *Group) FreeDisk(nextBytes, gainMin int64) {
 	g.snapshotFrees.Store(gain >= gainMin)
 }
 
-// mustSnapshot reports whether the replica is to take a snapshot now. One that is only due waits for its turn, unless
+// mustSnapshot reports whether the replica is to take a snapshot now. A snapshot that is only due waits for its turn, unless
 // the log has become twice as long as it should ever be.
 func (g *Group) mustSnapshot(shards int) bool {
 	if g.isReplaying() {
@@ -86,7 +86,7 @@ func (g *Group) mustSnapshot(shards int) bool {
 }
 
 // snapshotDue reports whether the log has grown by so many bytes since the last snapshot, and by as many as that has.
-// A part of those is enough if applying them has taken so long.
+// Half as many bytes are enough if applying the log has taken replayMax.
 func (g *Group) snapshotDue(bytesMin int64, replayMax time.Duration) (due, overdue bool) {
 	_, log := g.applied.sinceSnapshot()
 	if log.bytes < bytesMin {

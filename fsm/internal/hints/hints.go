@@ -1,7 +1,7 @@
 // Package hints keeps lists of 32-bit numbers outside Go's heap. A list can only be appended to, read whole, and
 // cleared. Appending writes one cache line, and clearing takes constant time.
 //
-// The state machine keeps one for each small segment, with the first bits of its members' keys.
+// The state machine keeps a list for each small segment, with the first bits of its members' keys.
 package hints
 
 import "headcount/fsm/internal/slab"
@@ -40,7 +40,7 @@ func NewMemory(listMax int) *Memory {
 // Bytes returns how much memory the lists have touched, in bytes.
 func (m *Memory) Bytes() int64 { return m.blocks.Bytes() }
 
-// Used returns how much of it is not free, in bytes.
+// Used returns how much of [Memory.Bytes] is in use.
 func (m *Memory) Used() int64 { return m.held * blockBytes }
 
 func (m *Memory) alloc() (number uint32) {

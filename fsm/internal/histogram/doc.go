@@ -24,5 +24,5 @@
 //
 // # Concurrency
 //
-// None of its own: reading beside reading is safe.
+// The package has no locks. Concurrent reads are safe, and a write needs exclusive access.
 package histogram

@@ -58,7 +58,7 @@ func (t *Histogram) AddAll(m *Memory, buckets []uint32) {
 	}
 }
 
-// Remove takes back an Add.
+// Remove undoes an Add. It panics if no membership is counted in the bucket.
 func (t *Histogram) Remove(m *Memory, bucket uint32) {
 	if bucket == Never && t.permanent > 0 {
 		t.permanent--

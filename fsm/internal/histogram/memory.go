@@ -5,7 +5,7 @@ import "headcount/fsm/internal/slab"
 // widths is how many widths of numbers there are in blocks: width w is 2<<w bits.
 const widths = 5
 
-// Memory is what the histograms of one shard lie in. Make one with [NewMemory].
+// Memory stores the histograms of one shard. Make one with [NewMemory].
 type Memory struct {
 	groups slab.Slab[group]
 
@@ -31,7 +31,7 @@ func (m *Memory) Bytes() int64 {
 	return n
 }
 
-// Used returns how much of it is not free, in bytes.
+// Used returns how much of [Memory.Bytes] is in use.
 func (m *Memory) Used() int64 {
 	n := m.groups.Used()
 	for width := range m.blocks {

@@ -2,10 +2,9 @@ package histogram
 
 import "headcount/fsm/internal/prefetch"
 
-// Probe finds where a bucket of a histogram is counted, in steps, each of which ends where
-// memory must be waited for and begins to read it. With one,
-// Add and Remove need not look for that again. It is good, and may be out of date, until
-// something is dropped of the histogram. The zero Probe has found nothing, and is good as well.
+// Probe finds the counter of a bucket in steps. Each step prefetches the memory that the next one reads, and Add and Remove
+// then need no search. A probe may become outdated, but stays safe to use until buckets are dropped from the histogram. The
+// zero Probe has found nothing, and is safe to use too.
 type Probe struct {
 	cell   *cell   // nil: there is none
 	word   *uint64 // has the bucket's number; nil: the cell is no block

@@ -6,7 +6,7 @@
 // The store has a clock of its own, which follows the log's time but makes no leap. The time in which a shard is down
 // does thus not count: its senders have yet to repeat what they could not deliver.
 //
-// Everything is replicated but for where a value lies in its part. That includes the values whose time is over, until
+// Everything is replicated except where a value lies in its part. Expired values are replicated too, until
 // their part is swept.
 //
 // The caller serializes all use of a [Store], except for reading a [View].
@@ -54,7 +54,7 @@ type header struct {
 	Next        uint32 // the part that the sweep looks at
 }
 
-// Totals are those of all values, including the ones that are over and not swept yet.
+// Totals are the number and memory of all values, including those that have expired and are not swept yet.
 type Totals struct {
 	Values, Bytes int64
 	sum           uint64 // of their digests
@@ -75,7 +75,7 @@ type Store struct {
 // New returns an empty store at a time of the log.
 func New(now int64) *Store { return &Store{header: header{Followed: now}, kept: new(atomic.Int64)} }
 
-// Totals returns those of a store, which may be nil.
+// Totals returns the totals of the store. A nil store has zero totals.
 func (s *Store) Totals() Totals {
 	if s == nil {
 		return Totals{}
@@ -83,13 +83,13 @@ func (s *Store) Totals() Totals {
 	return s.totals
 }
 
-// Digest returns two things that are equal in equal stores.
+// Digest returns the encoded header and the sum of the values' digests. Both are equal in equal stores.
 func (s *Store) Digest() (header []byte, sum uint64) {
 	header, _ = binary.Append(nil, binary.LittleEndian, s.header) // it has a fixed size
 	return header, s.totals.sum
 }
 
-// SetWindow says for how many seconds the values are remembered that are put from now on.
+// SetWindow sets for how many seconds the store remembers the values that are put from now on.
 func (s *Store) SetWindow(seconds uint32) { s.header.Window = seconds }
 
 func partOf(k Key) uint64 { return k.Position >> (64 - partBits) }

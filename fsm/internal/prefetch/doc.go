@@ -1,9 +1,8 @@
 // Package prefetch asks the processor to read memory before it is needed.
 //
-// A load of what is in no cache stays in the processor's window of instructions until it
-// has it, and holds back everything behind it once that is full, which it soon is. A
-// prefetch leaves the window as soon as it is on its way.
+// A load that misses every cache stays in the processor's instruction window until the data arrives, and stalls later
+// instructions once that window is full. A prefetch leaves the window as soon as it is issued.
 //
-// Go has the instruction for its runtime alone, so this package has it in assembly, where
-// a processor's is known; elsewhere it does nothing.
+// Go offers the instruction only to its runtime, so this package has it in assembly for amd64 and arm64. On other processors
+// the functions do nothing.
 package prefetch

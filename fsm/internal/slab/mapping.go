@@ -34,7 +34,7 @@ type Array[T any] struct {
 	memory *mapping // nil: in the heap
 }
 
-// NewArray returns at least so many zeros.
+// NewArray returns a zeroed array of at least length elements.
 func NewArray[T any](length int) Array[T] {
 	size := int(unsafe.Sizeof(*new(T)))
 	if length*size < arrayHeapMax {

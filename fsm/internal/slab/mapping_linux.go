@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// acquire maps memory. For huge pages, it begins where one may: the kernel would put the mapping
+// acquire maps memory. For huge pages, the mapping is aligned to a huge page: the kernel would put the mapping
 // anywhere, and what lies across its ends is in ordinary pages.
 func acquire(size int, huge bool) []byte {
 	mapped := size

@@ -21,7 +21,7 @@ type Slab[T any] struct {
 // and more are in huge pages, which make random access faster.
 func New[T any](chunkObjects int) Slab[T] { return NewRuns[T](1, chunkObjects) }
 
-// NewRuns is New with objects that are runs of so many Ts.
+// NewRuns is like [New], but each object is a run of length Ts.
 func NewRuns[T any](length, chunkObjects int) Slab[T] {
 	var element T
 	size := length * int(unsafe.Sizeof(element))

@@ -22,7 +22,7 @@ func KeyOf(k0, k1 uint64, id []byte) Key {
 	return Key{lo, uint16(hi & (1<<headBits - 1))}
 }
 
-// MakeKey returns the key with these bits, and whether there may be one.
+// MakeKey returns the key with these bits, and reports whether hi is within its range.
 func MakeKey(lo uint64, hi uint16) (Key, bool) { return Key{lo, hi}, hi < 1<<headBits }
 
 // First returns the first 64 bits of the key. They choose its leaf, and are its place in a pass over the table.

@@ -83,7 +83,7 @@ func (l Leaf) setWord(h *header, i int, word uint64) {
 	binary.LittleEndian.PutUint64(l.eight(at), l.load(at)&^h.mask()|word)
 }
 
-// keys returns the low bits of the keys. That of user 0 is the last.
+// keys returns the low bits of the keys. The key of user 0 is the last.
 func (l Leaf) keys() []uint64 {
 	users := int(l.header().users)
 	return unsafe.Slice((*uint64)(unsafe.Pointer(&l[len(l)-users*keyBytes])), users)

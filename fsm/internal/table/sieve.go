@@ -25,8 +25,8 @@ type Set [setUsers / 64]uint64
 // Sieve finds out which users of some leaves are in some segments. It numbers the users as it takes the leaves.
 type Sieve struct {
 	after  uint32   // only memberships that end after this bucket count
-	leaves []Leaf   // that it has taken
-	users  int      // of those
+	leaves []Leaf   // the leaves that it has taken
+	users  int      // the users of those leaves
 	marks  []byte   // for each set, 1 for each user in it; a byte is written in fewer instructions than a bit
 	stride int      // the bytes of marks that each set has
 	offset []uint32 // in marks, by the number of a segment
@@ -42,7 +42,7 @@ func NewSieve(sets, numbers int, after uint32) *Sieve {
 	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytesUsual), stride: marksBytesUsual, offset: make([]uint32, numbers)}
 }
 
-// Watch makes one of the sets that of a segment.
+// Watch makes a set collect the users of a segment.
 func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * s.stride) }
 
 // Users returns how many users the sieve has.

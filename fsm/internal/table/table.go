@@ -32,7 +32,7 @@ func New() *Table { return &Table{leaves: arena.New(), directory: newDirectory(1
 // Bytes returns how much memory the table holds, in bytes.
 func (t *Table) Bytes() int64 { return t.leaves.Bytes() + t.directory.bytes() }
 
-// Used returns how much of it is not free, in bytes.
+// Used returns how much of [Table.Bytes] is in use.
 func (t *Table) Used() int64 { return t.leaves.Used() + t.directory.bytes() }
 
 // Leaves returns how many leaves the table has, empty ones included.

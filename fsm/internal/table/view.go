@@ -149,7 +149,7 @@ func (v *View) Next() Leaf {
 	return v.read(begin, end)
 }
 
-// SkipTo leaves out the leaves before that of a key's first bits, and returns that one like [View.Next]. It returns
+// SkipTo leaves out the leaves before the leaf of a key's first bits, and returns that leaf like [View.Next]. It returns
 // nil if the key is not among the unread ones.
 func (v *View) SkipTo(first uint64) Leaf {
 	if v.done || !v.unread.Has(first) {

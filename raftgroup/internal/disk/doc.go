@@ -1,4 +1,4 @@
-// Package disk has what a group's log and its snapshots both need of the file system: the layout of
+// Package disk provides the file handling that a group's log and its snapshots both need: the layout of
 // the group's directory, syncs, the deletion of large files, and the error for damaged data.
 //
 // # Guarantees

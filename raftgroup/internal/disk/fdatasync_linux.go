@@ -18,8 +18,9 @@ func Fdatasync(f *os.File) error {
 	}
 }
 
-// WriteOut waits until the disk has taken what it was given of a file before, and gives it the rest. That makes nothing
-// durable. Unlike a sync, it commits no journal of the file system, which the syncs of other files would wait for.
+// WriteOut waits for the file's earlier writeback to finish, and starts writeback of its remaining dirty pages. That makes
+// nothing durable. Unlike a sync, it does not commit the file system's journal, which the syncs of other files would wait
+// for.
 func WriteOut(file *os.File) error {
 	err := unix.SyncFileRange(int(file.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WAIT_BEFORE|unix.SYNC_FILE_RANGE_WRITE)
 	if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, syscall.EPERM) || errors.Is(err, syscall.EINTR) { // some sandboxes lack it

@@ -7,5 +7,5 @@ import "os"
 // Fdatasync makes a file durable.
 func Fdatasync(f *os.File) error { return f.Sync() }
 
-// WriteOut gives the disk what it lacks of a file.
+// WriteOut writes a file's dirty pages to disk.
 func WriteOut(file *os.File) error { return file.Sync() }

@@ -6,7 +6,7 @@ import "github.com/hashicorp/raft"
 type Guard interface {
 	// CheckLeader is shown what a leader says of its log. Raft does not get a request for which it returns an error.
 	CheckLeader(*raft.AppendEntriesRequest) error
-	// CheckCandidate does the same for a node that asks for a vote. It is also asked before this node does.
+	// CheckCandidate returns an error to keep a vote request from Raft. It also checks this node's own requests.
 	CheckCandidate(id string, lastTerm, lastIndex uint64) error
 	// Resend returns an index from which the leader is to send its log before a request is taken, or 0.
 	Resend(*raft.AppendEntriesRequest) uint64

@@ -33,8 +33,8 @@ type Hub struct {
 
 	mu struct {
 		sync.Mutex
-		groups map[uint32]*Transport // those that run, by number
-		pulses map[pulseKey]*pulse   // those that have not been sent yet
+		groups map[uint32]*Transport // the groups that run, by number
+		pulses map[pulseKey]*pulse   // the pulses that have not been sent yet
 	}
 }
 

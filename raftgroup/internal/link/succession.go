@@ -65,7 +65,7 @@ func (t *Transport) ReplaceOnExit(ctx context.Context, leader raft.ServerID) {
 }
 
 // ElectFirst takes part in choosing the first leader of a group that its voters open at about the same time. It does so
-// as soon as a majority has. ctx must end when there is a leader.
+// as soon as a majority has opened the group. ctx must end when there is a leader.
 func (t *Transport) ElectFirst(ctx context.Context) { t.succeed(ctx, "") }
 
 func (t *Transport) succeed(ctx context.Context, leader raft.ServerID) {
@@ -189,7 +189,7 @@ func (t *Transport) campaign(ctx context.Context, own *bid, leader raft.ServerID
 	}
 }
 
-// header returns that of a request which this replica makes without Raft.
+// header returns the header of a request which this replica makes without Raft.
 func (t *Transport) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.options.Node), Addr: []byte(t.options.Node)}
 }

@@ -36,7 +36,7 @@ const transferQueryTerm = 0
 
 var errNoTransfer = errors.New("the leadership is not being transferred to this replica")
 
-// TransferLeadership makes one of some voters the leader in this node's place. That one has
+// TransferLeadership makes one of some voters the leader in this node's place. The new leader has
 // catchUp to confirm the log as it is now.
 func (t *Transport) TransferLeadership(ctx context.Context, to []string, catchUp time.Duration) error {
 	r := t.raft.Load()

@@ -79,14 +79,14 @@ type Transport struct {
 	quiet    quiescence
 	transfer atomic.Pointer[transfer] // nil unless the leadership is being transferred
 	terms    confirmedTerms
-	resigned atomic.Uint64 // the last term in which it did
+	resigned atomic.Uint64 // the last term in which this node resigned
 
 	// What a follower needs.
 	requests      chan raft.RPC                  // to Raft's main loop
 	turn          lock                           // held while a request is adapted to the replica's state and put into requests
 	heartbeats    chan raft.RPC                  // on their way to requests; capacity 1, as one says as much as many
 	lastHeartbeat atomic.Pointer[heardHeartbeat] // see [Transport.LastHeartbeat]
-	bid           atomic.Pointer[bid]            // the last one that this replica has made
+	bid           atomic.Pointer[bid]            // the last bid that this replica has made
 	installing    atomic.Uint64                  // see [Transport.Installing]
 	snapshotting  lock                           // held while a snapshot is taken or installed; taken before turn
 }

@@ -75,7 +75,7 @@ const (
 
 // OpenJournal replays the journal that an earlier process left in the directory of the groups, and
 // returns a new one. No group may be open yet. pools is asked at each append whether one of that size
-// should go through the journal. The file is created when the first one does.
+// should go through the journal. The file is created at the first such append.
 func OpenJournal(dir string, pools func(bytes int) bool) (*Journal, error) {
 	if err := ReplayJournal(dir); err != nil {
 		return nil, err
@@ -239,7 +239,7 @@ func (j *Journal) release(dir string) error {
 	})
 }
 
-// Close is called after all stores that use the journal are closed.
+// Close closes the journal's file. Call it after all stores that use the journal are closed.
 func (j *Journal) Close() error {
 	if j.file == nil {
 		return nil

@@ -9,8 +9,8 @@ import (
 )
 
 // Recover checks the log against the group's snapshots, and deletes the entries that a snapshot has
-// replaced. It is called once, before the store is used. snapshot is the newest intact one, or nil.
-// reached is the highest index of a damaged one, or 0.
+// replaced. It is called once, before the store is used. snapshot is the newest intact snapshot, or nil.
+// reached is the highest index of a damaged snapshot, or 0.
 func (s *Store) Recover(snapshot *raft.SnapshotMeta, reached uint64) error {
 	if snapshot == nil {
 		return s.check(0, reached)

@@ -33,7 +33,7 @@ type walLog struct {
 // firstFailure is why a segment could not be listed or created, for example on a full disk.
 type firstFailure struct{ err atomic.Pointer[error] }
 
-// note returns its argument.
+// note records err if it is the first failure, and returns err.
 func (f *firstFailure) note(err error) error {
 	if err != nil {
 		f.err.CompareAndSwap(nil, new(fmt.Errorf("changing the segments: %w", err)))

@@ -15,7 +15,7 @@ import (
 	"headcount/raftgroup/internal/disk"
 )
 
-// segmentFiler extends raft-wal's to sealed segments whose index is missing or damaged. A kill can leave
+// segmentFiler extends raft-wal's filer to sealed segments whose index is missing or damaged. A kill can leave
 // those (see [segmentMeta]), and so did a truncation of the log's end in raft-wal v0.4.0 (hashicorp/raft-wal
 // issue 31). They are read like an unsealed segment, by scanning the file. Truncated entries are still in
 // it, but are never reached, because the next segment begins at their index.

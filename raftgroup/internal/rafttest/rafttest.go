@@ -1,4 +1,4 @@
-// Package rafttest has what the tests of raftgroup and of its inner packages share.
+// Package rafttest provides ports, waits and sample requests for the tests of raftgroup and its inner packages.
 package rafttest
 
 import (

@@ -56,7 +56,7 @@ func indexInID(id string) (index uint64) {
 }
 
 // Intact returns the newest intact snapshot that [Open] found, or nil. Its file is kept open so that
-// [Store.Open] need not verify it again. Once that or [Store.Release] has taken it, the result is nil.
+// [Store.Open] need not verify it again. Once Store.Open or [Store.Release] has taken the file, the result is nil.
 func (s *Store) Intact() *raft.SnapshotMeta {
 	s.mu.Lock()
 	defer s.mu.Unlock()

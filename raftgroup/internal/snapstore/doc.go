@@ -1,5 +1,5 @@
-// Package snapstore keeps the snapshots of one Raft group. [Store] has the files of hashicorp/raft's file
-// store, and adds what that lacks.
+// Package snapstore keeps the snapshots of one Raft group. [Store] uses the file format of hashicorp/raft's file
+// store, and adds the guarantees below.
 //
 // # Guarantees
 //

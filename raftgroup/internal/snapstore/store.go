@@ -30,7 +30,7 @@ type Store struct {
 
 	files    *raft.FileSnapshotStore // only lists the snapshots
 	dir      string                  // has the snapshots
-	retired  string                  // has those that are being deleted
+	retired  string                  // has the snapshots that are being deleted
 	sync     func(*os.File) error
 	writeOut func(*os.File) error
 	deleting *disk.Deleter
@@ -110,8 +110,9 @@ func (s *Store) Covered() uint64 { return s.covered.Load() }
 // retire moves all snapshots but the last two out of the store, and deletes them in the background.
 func (s *Store) retire() error { return s.RetireBefore(0) }
 
-// RetireBefore also retires the one before the last, unless it has the entry at an index. Whoever reads a snapshot that
-// lacks this entry fails, because an open file keeps its content. The newest snapshot must have the entry.
+// RetireBefore retires all snapshots but the last two, and also the one before the last if it does not cover index. Readers
+// of a snapshot that does not cover index fail with [ErrPurged], because an open file would keep its content on disk. The
+// newest snapshot must cover index.
 func (s *Store) RetireBefore(index uint64) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
