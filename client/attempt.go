@@ -66,8 +66,8 @@ func (r request) isBatch() bool { return !r.retryUntil.IsZero() }
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
-// isRepeatable reports whether the request may go to a second node without [Options.RetriesMax]. A removal without an
-// order may not: applied late by the first, it would end a membership that was written in between.
+// isRepeatable reports whether the request may go to a second node without [Options.RetriesMax]. A removal without an order
+// may not: if the first node applied the removal late, it would end a membership that was written in between.
 func (r request) isRepeatable() bool {
 	return r.isRead() || r.key != "" || r.idempotent && r.effects&(removes|isOrdered) != removes
 }
@@ -128,7 +128,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	return header, nil
 }
 
-// warn passes on the warning of a reply, which is in a header. A field of the body has a long one uncut.
+// warn passes a reply's warning to [Options.Warned]. The header may cut a long warning, so the body's field takes precedence.
 func (c *Client) warn(header http.Header, body []byte) {
 	if c.options.Warned == nil {
 		return
@@ -136,7 +136,7 @@ func (c *Client) warn(header http.Header, body []byte) {
 	var reply struct{ Warning string }
 	reply.Warning, _ = strconv.Unquote(header.Get(headerWarning)) // none: ""
 	if bytes.Contains(body, []byte(`"warning":`)) {
-		_ = json.Unmarshal(body, &reply) // what is no object has none
+		_ = json.Unmarshal(body, &reply) // a body that is not an object has no warning
 	}
 	if reply.Warning != "" {
 		c.options.Warned(reply.Warning)
@@ -192,8 +192,8 @@ func (r request) message(ctx context.Context, base, token string) (*http.Request
 	if isFragilePath(r.path) {
 		m.Header.Set(headerPath, r.path)
 	}
-	// When a connection that was kept alive breaks, net/http repeats a request with this header, even if that has reached
-	// a node. Only a read may be repeated unseen: see [Client.round].
+	// When a connection that was kept alive breaks, net/http repeats a request with this header, even if the request has
+	// reached a node. Only a read may be repeated unseen: see [Client.round].
 	if r.question {
 		m.Header["Idempotency-Key"] = nil // sends no header
 	}
@@ -252,7 +252,7 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 	return problem
 }
 
-// retryAfter reads the header's two forms: seconds, and a date. 0 for any other.
+// retryAfter parses the header Retry-After, which holds seconds or a date. It returns 0 for any other value.
 func retryAfter(value string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 31); err == nil {
 		return time.Duration(seconds) * time.Second

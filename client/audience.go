@@ -9,9 +9,9 @@ import (
 	"unicode/utf8"
 )
 
-// Audience is how many users an expression describes.
+// Audience is the size of the set of users that an expression describes.
 type Audience struct {
-	UsersCount    uint64   `json:"usersCount"`
+	UsersCount    uint64   `json:"usersCount"`    // the number of distinct users
 	EmptySegments []string `json:"emptySegments"` // titles of the expression without members: perhaps misspelled
 }
 
@@ -21,7 +21,7 @@ type Ranking struct {
 	Segments []SegmentCount `json:"segments"` // each with its users who are in the audience; most first, ties by title
 }
 
-// AsOf counts an audience at an instant from now on, assuming that nobody renews.
+// AsOf makes a read count an audience at a present or future instant, assuming that no membership is renewed.
 func AsOf(s UnixSeconds) ReadOption { return instant("at", s) }
 
 var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
@@ -34,7 +34,7 @@ func Quote(title string) string { return `"` + quoteEscaper.Replace(title) + `"`
 //
 //	(sports OR "New York") AND NOT optout
 //
-// It may take a node up to 30 seconds, so raise [Options.AttemptTimeout] for a large cluster. A busy node is skipped.
+// Counting may take a node up to 30 seconds, so raise [Options.AttemptTimeout] for a large cluster. A busy node is skipped.
 // See [Quote] and [AsOf].
 func (c *Client) Audience(ctx context.Context, expression string, options ...ReadOption) (Audience, error) {
 	var audience Audience
@@ -42,16 +42,16 @@ func (c *Client) Audience(ctx context.Context, expression string, options ...Rea
 	return audience, err
 }
 
-// AudienceSegments ranks the segments that the users of an expression are in, without those that it names. It returns
-// the first 20, or as many as [Limit] says. See [Client.Audience].
+// AudienceSegments ranks the segments that the users of an expression are in, except the segments that the expression names.
+// It returns the first 20, or as many as [Limit] says. See [Client.Audience].
 func (c *Client) AudienceSegments(ctx context.Context, expression string, options ...ReadOption) (Ranking, error) {
 	var ranking Ranking
 	err := c.audience(ctx, "rank the segments of the audience", "/audience/segments", expression, options, &ranking)
 	return ranking, err
 }
 
-// ReplacedSince reports whether a segment of an expression may have been emptied or replaced after a version that an earlier
-// call has returned. Begin with nil. It tells whether many reads of an audience were of the same lists.
+// ReplacedSince reports whether a segment of an expression may have been emptied or replaced after version v. Pass nil in the
+// first call, and the returned latest in the next. Use it to check that several reads of an audience saw the same lists.
 func (c *Client) ReplacedSince(ctx context.Context, expression string, v Version) (replaced bool, latest Version, err error) {
 	var reply struct {
 		Replaced bool

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Backup returns a backup of the cluster as it arrives, for `headcount restore`. The caller closes it.
-// [Options.AttemptTimeout] bounds each wait for more, not the whole.
+// Backup streams a backup of the cluster, in the format that `headcount restore` reads. The caller must close the stream.
+// [Options.AttemptTimeout] bounds each wait for more data, not the whole download.
 func (c *Client) Backup(ctx context.Context, options ...ReadOption) (stream io.ReadCloser, err error) {
 	r := request{doing: "read a backup", method: http.MethodGet, path: "/cluster/backup"}
 	_, err = c.do(ctx, r.with(options), &stream)

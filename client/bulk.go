@@ -21,7 +21,8 @@ const (
 
 var newline = []byte("\n")
 
-// BulkResult says what became of the memberships of a stream.
+// BulkResult counts the records of a bulk write by their outcome. The fields from Created to Superseded each count the records
+// with the [Status] of that name.
 type BulkResult struct {
 	Created    int64 `json:"created"`
 	Renewed    int64 `json:"renewed"`
@@ -31,23 +32,22 @@ type BulkResult struct {
 	Absent     int64 `json:"absent"`
 	Suppressed int64 `json:"suppressed"`
 	Superseded int64 `json:"superseded"`
-	Rejected   int64 `json:"rejected"` // not applied; the same record would be rejected again
+	Rejected   int64 `json:"rejected"` // the invalid records, which were not applied and would be rejected again
 
-	Rejections []Rejection `json:"rejections"` // the first 100
-	Version    Version     `json:"-"`          // for [AtLeast]; covers the whole stream
+	Rejections []Rejection `json:"rejections"` // the reasons for the first 100 rejected records
+	Version    Version     `json:"-"`          // the version of the whole stream, for [AtLeast]
 }
 
 // Rejection says why a membership was refused.
 type Rejection struct {
-	Record int64  `json:"record"`         // its place in the stream, from 1
-	Reason string `json:"reason"`         // for people
+	Record int64  `json:"record"`         // the record's position in the stream, from 1
+	Reason string `json:"reason"`         // the explanation, for people
 	Code   string `json:"code,omitempty"` // for programs, such as segments-full; "" from a node before release 0.7.0
 }
 
-// PutAll puts the memberships of a stream, in requests of at most 10,000, one after
-// the other. A rejected membership does not stop it; a failed request does. Then
-// the result covers the requests before, and the error names the records of the
-// failed one, of which some may have been applied if it matches [ErrUnknown].
+// PutAll puts a stream of memberships, in sequential requests of at most 10,000 records. A rejected membership is counted in
+// the result and does not stop the stream. A failed request does: the result then covers the earlier requests, and the error
+// names the records of the failed request. If the error matches [ErrUnknown], some of those records may have been applied.
 //
 // A request that is too large for a node or a proxy (413) is sent again in smaller ones.
 //
@@ -58,8 +58,9 @@ func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (
 	})
 }
 
-// WriteAll is [Client.PutAll] for a stream that may end memberships too. Its order is kept, unless the changes
-// have an [Order] of their own. For that it may have to wait: see "Order" in the package comment.
+// WriteAll is like [Client.PutAll], but the stream may also end memberships. The changes take effect in the order of the
+// stream, unless they have an [Order] of their own. To keep that order, WriteAll may have to wait: see "Order" in the package
+// comment.
 func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
 	return c.writeAll(ctx, "", changes)
 }
@@ -80,7 +81,7 @@ func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[C
 			if err := s.send(ctx, body); err != nil {
 				return s.total, err
 			}
-			body, records, s.effects = nil, 0, 0 // a new one: net/http may still read the old one after the reply
+			body, records, s.effects = nil, 0, 0 // a new buffer: net/http may still read the old buffer after the reply
 		}
 		if records == bulkRecordsMax/100 { // append grows by a quarter, and would copy a full body four times
 			body = slices.Grow(body, min(105*len(body), s.bytesMax))
@@ -92,17 +93,17 @@ func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[C
 	return s.total, err
 }
 
-// stream is the requests of a PutAll.
+// stream is the state of one WriteAll across its requests.
 type stream struct {
 	client   *Client
-	upload   string // its ID; "": none
+	upload   string // the upload's ID; "": none
 	total    BulkResult
 	sent     int64   // records of the requests before
 	effects  effects // of the lines that are sent next
 	bytesMax int     // of the next requests' bodies, unless one record alone has more
 }
 
-// send sends whole lines, in smaller requests if somebody on the way refuses a large one.
+// send sends whole lines, in smaller requests if a node or a proxy refuses a request as too large.
 func (s *stream) send(ctx context.Context, lines []byte) error {
 	for len(lines) > 0 {
 		body := s.first(lines)
@@ -150,7 +151,7 @@ func postingLines(doing string, body []byte, e effects) request {
 	return r
 }
 
-// postLines sends a bulk request that has so many records. It is no error if all of them are rejected.
+// postLines sends a bulk request with the given number of records. It returns no error if all records are rejected.
 func (c *Client) postLines(ctx context.Context, r request, records int64) (BulkResult, error) {
 	var result BulkResult
 	header, err := c.do(ctx, r, &result)
@@ -169,7 +170,7 @@ func (c *Client) postLines(ctx context.Context, r request, records int64) (BulkR
 	return result, nil
 }
 
-// add counts in the result of a request that began after the records sent.
+// add adds the result of one request to the total. sent is the number of records before that request.
 func (b *BulkResult) add(result BulkResult, sent int64) {
 	b.Created += result.Created
 	b.Renewed += result.Renewed

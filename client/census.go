@@ -6,18 +6,19 @@ import (
 	"strings"
 )
 
-// Census is what a snapshot of a table must have, although the cluster is being written.
+// Census holds the counts that a snapshot of the PostgreSQL table must match while the cluster is being written.
 type Census struct {
-	At            UnixSeconds         `json:"at"` // only memberships that last beyond it count
-	BucketSeconds int64               `json:"bucketSeconds"`
-	Indexes       []uint64            `json:"indexes"` // by shard, the entry that was counted
-	Counts        map[string]int64    `json:"counts"`  // by title, without what is Written
-	Written       map[string][]string `json:"written"` // by user ID, the titles that were written after the cursors; "" is all
-	Changed       []string            `json:"changed"` // the titles that were emptied or replaced after them
+	At            UnixSeconds         `json:"at"`            // the instant beyond which a membership must last to be counted
+	BucketSeconds int64               `json:"bucketSeconds"` // the bucket width, to which expiries are rounded up
+	Indexes       []uint64            `json:"indexes"`       // the log index at which each shard was counted
+	Counts        map[string]int64    `json:"counts"`        // the members by title, except the memberships in Written
+	Written       map[string][]string `json:"written"`       // by user ID, the titles that were written after the cursors; "" is all
+	Changed       []string            `json:"changed"`       // the titles that were emptied or replaced after the cursors
 }
 
-// Census counts for a snapshot that has the shards' logs up to some cursors, such as the Indexes of an earlier census.
-// Without cursors, nothing is left out. It is how headcount verify compares under writes. A token needs the role operate.
+// Census counts the segments for comparison with a snapshot that has each shard's log up to its cursor. The cursors may be the
+// Indexes of an earlier census. Without cursors, no membership is left out. `headcount verify` uses Census to compare while
+// writes go on. The token needs the role operate.
 func (c *Client) Census(ctx context.Context, cursors []uint64) (census Census, err error) {
 	texts := make([]string, len(cursors))
 	for shard, cursor := range cursors {

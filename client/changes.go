@@ -18,39 +18,39 @@ const followWaitDefault = 10 * time.Second
 // CursorNow is the cursor after the latest event.
 const CursorNow = "now"
 
-// ErrGone says that events after a cursor are no longer kept, or were lost. To start again, take the Next of a page
-// after [CursorNow], list the members with [Linearizable], and follow from that cursor. Match it with [errors.Is].
+// ErrGone means that the events after a cursor are no longer kept, or were lost. Match it with [errors.Is]. To start again,
+// read a page after [CursorNow], list the members with [Linearizable], and follow the feed from that page's Next.
 var ErrGone = errors.New("the cursor is gone")
 
 // Event is one change of a watched segment.
 type Event struct {
 	// EventID is unique, and greater, as text, than that of every event before it.
 	EventID string      `json:"id"`
-	Time    UnixSeconds `json:"time"` // of the write or the expiry
-	ID      string      `json:"ID"`   // of the user
-	Segment string      `json:"segment"`
+	Time    UnixSeconds `json:"time"`             // the time of the write or the expiry
+	ID      string      `json:"ID"`               // the user's ID
+	Segment string      `json:"segment"`          // the segment's title
 	Change  string      `json:"change"`           // entered, left, or erased: the reader must forget the user
-	Reason  string      `json:"reason,omitempty"` // with left: removed, expired, emptied or replaced
+	Reason  string      `json:"reason,omitempty"` // why the user left: removed, expired, emptied or replaced
 }
 
-// ChangesQuery says which events to read. The zero value begins at the oldest that is kept.
+// ChangesQuery says which events to read. The zero value begins at the oldest event that is kept.
 type ChangesQuery struct {
-	After    string        // a [ChangesPage.Next], or [CursorNow]
-	Segments []string      // none: all that the token covers
-	Limit    int           // of the events in a page, up to 10,000. 0: 1,000
-	Wait     time.Duration // for an event if there is none: whole seconds, up to 60. It is added to [Options.AttemptTimeout]
+	After    string        // the cursor to read after: a [ChangesPage.Next], or [CursorNow]
+	Segments []string      // the titles to read; empty: all segments that the token covers
+	Limit    int           // the most events in a page, up to 10,000; 0: 1,000
+	Wait     time.Duration // how long to wait for an event, in whole seconds up to 60. The wait is added to [Options.AttemptTimeout]
 
 	// With Change or Newest, and in a download, users who were erased later are left out, and erasures come only if Change
-	// asks for them. So keep a copy of a segment without these.
+	// asks for them. To maintain a copy of a segment, use none of the three.
 	Change string      // only the events with this [Event.Change]
-	Since  UnixSeconds // only those from this time on
-	Newest bool        // newest first, and After goes on to older ones. Not for [Client.Follow]
+	Since  UnixSeconds // only the events from this time on
+	Newest bool        // newest events first; After then leads to older events. Not for [Client.Follow]
 }
 
-// ChangesPage is a piece of the feed of changes.
+// ChangesPage is one page of the feed of changes.
 type ChangesPage struct {
 	Changes []Event `json:"changes"`
-	Next    string  `json:"next"` // the cursor to store once Changes are handled, also if there are none
+	Next    string  `json:"next"` // the cursor to store once Changes are handled, even if Changes is empty
 	More    bool    `json:"more"` // the feed goes on after Next
 }
 
@@ -59,11 +59,12 @@ func (c *Client) Changes(ctx context.Context, q ChangesQuery) (ChangesPage, erro
 	return c.changes(ctx, q, c.options.RetriesMax)
 }
 
-// Follow yields the pages of the feed as they come: the first without waiting, then each that moves the cursor. A caller
+// Follow yields the pages of the feed as they come: the first without waiting, then each page that moves the cursor. A caller
 // that stores Next after it has handled a page, and resumes from there, misses no event.
 //
-// While nodes or PostgreSQL are down it keeps trying, whatever [Options.RetriesMax] says, and tells [Options.Waiting]. It
-// ends only with an error: that of ctx, [ErrGone], or another that the client never retries. A Wait of 0 is 10 seconds.
+// While nodes or PostgreSQL are down, Follow keeps trying, whatever [Options.RetriesMax] says, and calls [Options.Waiting].
+// The sequence ends only with an error: the context's error, [ErrGone], or an error that the client never retries. A Wait of 0
+// means 10 seconds.
 func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPage, error] {
 	return func(yield func(ChangesPage, error) bool) {
 		if q.Newest {
@@ -101,8 +102,8 @@ func (c *Client) awaitChanges(ctx context.Context, q ChangesQuery) (ChangesPage,
 	}
 }
 
-// DownloadChanges returns all events of a query without Limit and Wait as a file, which the caller closes. Only a whole
-// file ends with [io.EOF].
+// DownloadChanges streams all events of a query as a file. Leave Limit and Wait unset. The caller must close the file. Only a
+// complete file ends with [io.EOF]. See also [ErrGone].
 func (c *Client) DownloadChanges(ctx context.Context, q ChangesQuery, f Format) (file io.ReadCloser, err error) {
 	r := q.request()
 	f.ask(&r)

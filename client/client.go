@@ -22,13 +22,13 @@ const (
 	urlsMax            = 1024
 )
 
-// Options of a [Client]. The zero value never repeats a round.
+// Options configures a [Client]. The zero value is valid, and never repeats a round (one pass over the URLs).
 type Options struct {
 	// RetriesMax is how many rounds may follow the first. 0: none.
 	RetriesMax int
 
-	// RetryWaitMax bounds each wait between two rounds. A node that asks for more
-	// in Retry-After is not asked again: the error is returned. 0: 30 seconds.
+	// RetryWaitMax bounds each wait between two rounds. If a node asks for a longer wait in Retry-After, the call returns the
+	// error instead. 0: 30 seconds.
 	RetryWaitMax time.Duration
 
 	// Waiting, if not nil, is called before each wait between two rounds, with the last error of
@@ -43,8 +43,8 @@ type Options struct {
 	// a saved audience or an expression. An opt-out list that is misspelled excludes nobody.
 	Warned func(warning string)
 
-	// KeepOrder has every write of memberships wait while an earlier attempt could still undo it, as those of
-	// [Client.WriteAll] always do. See "Order" in the package comment.
+	// KeepOrder makes every write of memberships wait while an earlier attempt could still undo it, as [Client.WriteAll]
+	// always does. See "Order" in the package comment.
 	KeepOrder bool
 
 	// ExactExpiries asks the nodes not to round the [Membership.Expiry] and [Membership.Lifetime] of writes to the
@@ -58,22 +58,23 @@ type Options struct {
 	// Token is sent with every request, if it is not empty.
 	Token string
 
-	// TLS is for https URLs, unless there is a Transport. nil: the system's authorities are trusted.
+	// TLS configures the connections to https URLs, unless Transport is set. nil: the system's certificate authorities are
+	// trusted.
 	TLS *tls.Config
 
-	// Transport carries the requests. nil: one of the client's own, which keeps up
-	// to 256 idle connections per URL. It is a *http.Transport and not an interface
-	// because the client relies on its connection trace to tell a request that was
+	// Transport carries the requests. nil: the client creates a transport that keeps up to 256 idle connections per URL. It is
+	// a *http.Transport and not an interface because the client relies on its connection trace to tell a request that was
 	// never sent from one whose outcome is unknown.
 	Transport *http.Transport
 }
 
-// Client asks the nodes of one cluster. See the package comment.
+// Client sends requests to the nodes of one cluster. It is safe for concurrent use. The package comment explains retries and
+// errors.
 type Client struct {
 	options Options
 	http    http.Client
 	urls    []string      // without a trailing slash; at least one
-	first   atomic.Uint32 // index into urls of the one that is asked first
+	first   atomic.Uint32 // index into urls of the URL that is asked first
 
 	late lateWrites
 
@@ -82,8 +83,8 @@ type Client struct {
 	heard  []atomic.Int64 // by URL: when it last answered, as a time.Duration since epoch
 }
 
-// New returns a client of the nodes at the given base URLs, such as
-// "http://127.0.0.1:8000". It does not connect yet.
+// New returns a client of the nodes at the given base URLs, such as "http://127.0.0.1:8000". It does not connect yet. It
+// returns an error if an option is negative, a URL is malformed, or the number of URLs is not between 1 and 1,024.
 func New(options Options, urls ...string) (*Client, error) {
 	if len(urls) == 0 || len(urls) > urlsMax {
 		return nil, fmt.Errorf("%d URLs given: give 1 to %d", len(urls), urlsMax)

@@ -15,23 +15,27 @@ import (
 // Forever is the length of a permanent suppression.
 const Forever time.Duration = math.MaxInt64
 
-// EraseUsersMax is how many users [Client.EraseAll] and [Client.Remains] take.
+// EraseUsersMax is the most users that one call of [Client.EraseAll] or [Client.Remains] accepts.
 const EraseUsersMax = 1000
 
-// Erasure is what the erasure of one user has ended.
+// Erasure describes the memberships that the erasure of one user ended.
 type Erasure struct {
-	// Memberships is nil if their number is not known: until all nodes are upgraded, and in rare cases after a failure.
+	// Memberships is the number of memberships that ended. It is nil if the number is not known: until all nodes are upgraded,
+	// and in rare cases after a failure.
 	Memberships *int64 `json:"memberships,omitempty"`
-	// Excluded is the title of one of them that a saved audience excludes; "": there is none.
+	// Excluded is the title of one segment that the user was in and that a saved audience excludes; "": there is no such
+	// segment.
 	Excluded string `json:"excluded,omitempty"`
 }
 
-// Erase ends all memberships of the user and removes the user from PostgreSQL too.
+// Erase ends all memberships of a user. The copy then removes the user from PostgreSQL too, which [Client.Remains] can
+// confirm. The status is [Erased]. Erase does not prevent new memberships: see [Client.Suppress].
 func (c *Client) Erase(ctx context.Context, id string) (Written, error) {
 	return c.eraseOne(ctx, request{doing: fmt.Sprintf("erase user %q", id)}, id)
 }
 
-// Suppress erases the user, and has new memberships of that ID ignored for a time, of whole seconds, or [Forever].
+// Suppress erases a user, and makes the cluster ignore new memberships of that ID for the duration d, which is whole seconds
+// or [Forever].
 func (c *Client) Suppress(ctx context.Context, id string, d time.Duration) (Written, error) {
 	return c.eraseOne(ctx, request{doing: fmt.Sprintf("erase and suppress user %q", id)}.suppressing(d), id)
 }
@@ -53,8 +57,9 @@ func (c *Client) eraseOne(ctx context.Context, r request, id string) (Written, e
 	return written, err
 }
 
-// EraseAll erases up to [EraseUsersMax] users in one request, and suppresses them unless suppress is 0. It returns an
-// Erasure for each, in their order. After an error that matches [ErrUnknown], some may be erased.
+// EraseAll erases up to [EraseUsersMax] users in one request, and suppresses them for the duration suppress unless that is 0.
+// It returns one Erasure per ID, in the order of ids, and a version for [AtLeast]. After an error that matches [ErrUnknown],
+// some of the users may have been erased.
 func (c *Client) EraseAll(ctx context.Context, ids []string, suppress time.Duration) ([]Erasure, Version, error) {
 	r := request{doing: fmt.Sprintf("erase %d users", len(ids))}
 	if suppress != 0 {
@@ -95,7 +100,7 @@ func (r request) suppressing(d time.Duration) request {
 	return r.with([]ReadOption{length("suppress", d)})
 }
 
-// doubtIf forgets that an erasure has ended nothing, if an earlier attempt may have done the work.
+// doubtIf turns a count of 0 memberships into "not known" if an earlier attempt may have erased the user already.
 func (e *Erasure) doubtIf(repeated bool) {
 	if repeated && e.Memberships != nil && *e.Memberships == 0 {
 		e.Memberships = nil
@@ -120,15 +125,16 @@ func (c *Client) Unsuppress(ctx context.Context, id string) (Written, error) {
 	return c.write(ctx, r)
 }
 
-// Remains is what PostgreSQL has of some users who were erased.
+// Remains describes what PostgreSQL still has of some erased users.
 type Remains struct {
-	Stage     CopyStage   `json:"stage"`     // ask again unless it is CopyDone or CopyOff
-	Remaining []string    `json:"remaining"` // the IDs of those who have rows all the same
+	Stage     CopyStage   `json:"stage"`     // how far the copy is; ask again unless it is CopyDone or CopyOff
+	Remaining []string    `json:"remaining"` // the IDs of the users who still have rows
 	PurgedBy  UnixSeconds `json:"purgedBy"`  // when the IDs will have left the nodes' files; 0 unless all are gone
 }
 
-// Remains looks in PostgreSQL for up to [EraseUsersMax] users, if that has the writes that [AtLeast] asks for, or else all.
-// It does not wait for the copy. A token needs the role write, and no prefix.
+// Remains looks in PostgreSQL for the rows of up to [EraseUsersMax] users. It looks only if PostgreSQL has the writes that
+// [AtLeast] asks for, or all writes without that option. It does not wait for the copy: check [Remains.Stage]. The token needs
+// the role write, and must have no prefix.
 func (c *Client) Remains(ctx context.Context, ids []string, options ...ReadOption) (found Remains, _ error) {
 	r := request{doing: fmt.Sprintf("look for the rows of %d users", len(ids)), path: "/users/lookup/rows"}.with(options)
 	if err := checkIDs(ids...); err != nil {

@@ -5,16 +5,16 @@ import "context"
 // Finding is one thing that is wrong with the cluster. Every node gives the same list, with at most one finding for each
 // code and node.
 type Finding struct {
-	Code     string      `json:"code"`             // such as segments-full; it never changes its meaning
+	Code     string      `json:"code"`             // the stable name of the finding, such as segments-full
 	Severity string      `json:"severity"`         // critical, warning or info
-	Node     string      `json:"node,omitempty"`   // that it concerns; "": no single node
-	Shards   []int       `json:"shards,omitempty"` // that it concerns; none: no shard in particular
+	Node     string      `json:"node,omitempty"`   // the node concerned; "": no single node
+	Shards   []int       `json:"shards,omitempty"` // the shards concerned; empty: no shard in particular
 	Since    UnixSeconds `json:"since"`
 	Message  string      `json:"message"` // what is wrong, for people
 	Advice   string      `json:"advice"`  // what to do
 
-	// Segments are the titles in Message. With MoreSegments, it concerns further segments, which it does not name. Nodes
-	// before release 0.7.0 give neither.
+	// Segments are the titles that Message names. MoreSegments is true if the finding also concerns segments that it does not
+	// name. Nodes before release 0.7.0 set neither field.
 	Segments     []string `json:"segments,omitempty"`
 	MoreSegments bool     `json:"moreSegments,omitempty"`
 
@@ -26,8 +26,8 @@ type Finding struct {
 	Cause string `json:"cause,omitempty"`
 }
 
-// Dismiss hides the dismissible finding of this code that concerns the node, or all of the code if node is "". It
-// repairs nothing, and the finding comes back if its cause recurs. Repeating it is safe.
+// Dismiss hides the dismissible finding with this code that concerns the node, or all findings with the code if node is "". It
+// repairs nothing, and a finding comes back if its cause recurs. Repeating the call is safe.
 func (c *Client) Dismiss(ctx context.Context, code, node string) error {
 	dismissal := map[string]string{"code": code}
 	if node != "" {

@@ -14,25 +14,25 @@ type Points struct {
 	Points []Point `json:"points"`
 }
 
-// Point is what a segment counts at one instant.
+// Point is the count of a segment at one instant.
 type Point struct {
 	At         UnixSeconds `json:"at"`
 	UsersCount uint64      `json:"usersCount"`
 	CountedAt  UnixSeconds `json:"countedAt,omitempty"` // when a tick that was late was counted, otherwise 0
 }
 
-// Overlap is how many users some segments have, and have in common.
+// Overlap holds the sizes of some segments, of their intersection and of their union.
 type Overlap struct {
 	Segments     []SegmentCount `json:"segments"`     // in the order asked for
-	Intersection uint64         `json:"intersection"` // users who are in all of them
-	Union        uint64         `json:"union"`        // users who are in any of them
+	Intersection uint64         `json:"intersection"` // users who are in all of the segments
+	Union        uint64         `json:"union"`        // users who are in any of the segments
 }
 
-// Until says how far a forecast goes. Without it: 14 days on.
+// Until sets the end of a forecast. The default is 14 days from now.
 func Until(s UnixSeconds) ReadOption { return instant("until", s) }
 
-// Step says how far the points of a forecast are from each other: whole seconds.
-// Without it: a day. A forecast has at most 1,000 points.
+// Step sets the interval between the points of a forecast, in whole seconds. The default is one day. A forecast has at most
+// 1,000 points.
 func Step(d time.Duration) ReadOption { return length("step", d) }
 
 // From leaves the ticks before an instant out of a history.
@@ -49,8 +49,8 @@ func instant(name string, s UnixSeconds) ReadOption {
 	return func(r *request) { r.query.Set(name, strconv.FormatInt(int64(s), 10)) }
 }
 
-// CountsAt returns the counts of all segments as they will be at an instant from now
-// on if nobody renews, largest first, ties by title.
+// CountsAt returns the counts that all segments will have at a present or future instant if no membership is renewed. The
+// largest count comes first, and ties are sorted by title.
 func (c *Client) CountsAt(ctx context.Context, at UnixSeconds, options ...ReadOption) ([]SegmentCount, error) {
 	var counts []SegmentCount
 	r := request{doing: fmt.Sprintf("read all counts at %d", at), method: http.MethodGet, path: "/segments/count"}.with(options)
@@ -65,7 +65,7 @@ func (c *Client) Forecast(ctx context.Context, title string, options ...ReadOpti
 	return c.points(ctx, "forecast", title, options)
 }
 
-// History returns what a segment counted at the ticks kept. See [From] and [To].
+// History returns a segment's count at each tick that the cluster has kept. See [From] and [To].
 func (c *Client) History(ctx context.Context, title string, options ...ReadOption) (Points, error) {
 	return c.points(ctx, "history", title, options)
 }
@@ -80,8 +80,8 @@ func (c *Client) points(ctx context.Context, what, title string, options []ReadO
 	return points, err
 }
 
-// Overlap counts the users of 2 to 8 distinct segments, together and each. It takes a
-// node longer than other reads, and a busy node is skipped.
+// Overlap counts the users of 2 to 8 distinct segments, and of their intersection and union. It takes a node longer than other
+// reads, and a busy node is skipped.
 func (c *Client) Overlap(ctx context.Context, titles []string, options ...ReadOption) (Overlap, error) {
 	var overlap Overlap
 	r := request{

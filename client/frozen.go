@@ -16,7 +16,8 @@ const patienceMax = time.Second
 
 var errFrozen = errors.New("it does not answer, while another node does")
 
-// wasGivenUp reports whether an attempt ended without a sign of the node, not even a closed connection, or so that it is repeated at once.
+// wasGivenUp reports whether the client or a proxy stopped waiting for an attempt, or the attempt's kept-alive connection was
+// stale.
 func wasGivenUp(err error) bool {
 	problem := problemIn(err)
 	return isStale(err) || errors.Is(err, errFrozen) || errors.Is(err, context.DeadlineExceeded) ||
@@ -33,7 +34,7 @@ func probesOf(requests http.Client, transport *http.Transport) http.Client {
 	return requests
 }
 
-// patience leaves at least half of the time that ctx has for the next node.
+// patience returns how long a node may be silent. It leaves at least half of the context's time for the next node.
 func (c *Client) patience(ctx context.Context) time.Duration {
 	patience := min(patienceMax, c.options.AttemptTimeout/4)
 	if deadline, ok := ctx.Deadline(); ok {
@@ -97,7 +98,7 @@ func (c *Client) isFrozen(ctx context.Context, at int, patience time.Duration) b
 	return frozen && !answered
 }
 
-// probe reports whether a node answers at a URL. A proxy that keeps the path from clients counts as one.
+// probe reports whether a node answers at a URL. A proxy that keeps the path from clients counts as an answering node.
 func (c *Client) probe(ctx context.Context, at int) bool {
 	message, err := http.NewRequestWithContext(ctx, http.MethodHead, c.urls[at]+"/healthz", nil)
 	if err != nil {

@@ -7,32 +7,32 @@ import (
 	"strconv"
 )
 
-// SegmentsQuery says which segments to list. The zero value is the largest first.
+// SegmentsQuery selects and sorts the segments to list. The zero value lists the largest segments first.
 type SegmentsQuery struct {
-	Search     string // only titles that contain it, in any case
+	Search     string // only titles that contain this text, ignoring case
 	Sort       string // users, title, change, expiring, or match: the best matches of Search first
 	Order      string // asc or desc. "": desc for numbers, otherwise asc
 	Offset     int    // how many matches to skip
-	Limit      int    // 0: 50 in a page, which has up to 1,000, and all in a download
-	CountsOnly bool   // without the figures, for which other nodes are asked
+	Limit      int    // the most segments to list, up to 1,000 in a page; 0: 50 in a page, and all in a download
+	CountsOnly bool   // omit Trend, Change and Expiring, for which the node must ask other nodes
 }
 
-// SegmentPage is a piece of the list of segments.
+// SegmentPage is one page of the list of segments.
 type SegmentPage struct {
-	Total    int             `json:"total"`   // the segments that the token covers
-	Matches  int             `json:"matches"` // those of them that match the search
+	Total    int             `json:"total"`   // the number of segments that the token covers
+	Matches  int             `json:"matches"` // the number of those segments that match the search
 	Segments []ListedSegment `json:"segments"`
 
-	Ticks          []UnixSeconds `json:"ticks"`          // of the trends, oldest first
+	Ticks          []UnixSeconds `json:"ticks"`          // the times of the points in each Trend, oldest first
 	ExpiringBy     UnixSeconds   `json:"expiringBy"`     // a week from now
 	FiguresMissing string        `json:"figuresMissing"` // why there are only counts; the largest then come first unless Sort needs no figures
 }
 
-// ListedSegment is a segment with its figures. Those that are not known are nil.
+// ListedSegment is a segment with its figures. A figure that is not known is nil.
 type ListedSegment struct {
 	SegmentCount
 	Trend    []uint64 `json:"trend"`    // the count at each of [SegmentPage.Ticks]
-	Change   *int64   `json:"change"`   // since the last tick
+	Change   *int64   `json:"change"`   // the change of the count since the last tick
 	Expiring *uint64  `json:"expiring"` // the memberships that end by [SegmentPage.ExpiringBy]
 }
 
@@ -42,7 +42,8 @@ func (c *Client) Segments(ctx context.Context, q SegmentsQuery, options ...ReadO
 	return page, err
 }
 
-// DownloadSegments is [Client.Segments] as CSV for spreadsheets, without the trends. The caller closes it.
+// DownloadSegments is like [Client.Segments], but streams CSV for spreadsheets, without the trends. The caller must close the
+// file.
 func (c *Client) DownloadSegments(ctx context.Context, q SegmentsQuery, options ...ReadOption) (file io.ReadCloser, err error) {
 	_, err = c.do(ctx, q.request("csv", options), &file)
 	return file, err

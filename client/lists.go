@@ -10,14 +10,14 @@ import (
 	"unicode/utf8"
 )
 
-// Empty ends every membership of a segment.
+// Empty ends every membership of a segment. The status is [Emptied], or [Absent] if the segment had no members.
 func (c *Client) Empty(ctx context.Context, title string) (Written, error) {
 	return c.write(ctx, request{doing: fmt.Sprintf("empty %q", title), method: http.MethodDelete, path: "/segments/" + escape(title), effects: removes})
 }
 
-// Replace has the segment with take the place of the segment title, like a file that is renamed.
-// If nobody is in with, nothing changes, and the error has a [*Problem] with status 404. The client's own
-// retries replace at most once.
+// Replace replaces the members of the segment named title by the members of the segment named with, like renaming one file
+// over another. If the second segment has no members, nothing changes, and the error has a [*Problem] with status 404. The
+// client's own retries replace at most once.
 func (c *Client) Replace(ctx context.Context, title, with string) (Written, error) {
 	doing := fmt.Sprintf("replace %q with %q", title, with)
 	if !utf8.ValidString(with) {

@@ -29,7 +29,8 @@ func (c *Client) Member(ctx context.Context, id, segment string, options ...Read
 	return reply.Expiry, reply.Member, err
 }
 
-// Users returns one user for each ID, in their order. It sends one request for every 1,000 IDs.
+// Users returns one [User] for each ID, in the order of ids. It sends one request for every 1,000 IDs, and returns no users if
+// a request fails.
 func (c *Client) Users(ctx context.Context, ids []string, options ...ReadOption) ([]User, error) {
 	r := request{doing: fmt.Sprintf("look up %d users", len(ids)), path: "/users/lookup"}.with(options)
 	if i := slices.IndexFunc(ids, func(id string) bool { return !utf8.ValidString(id) }); i >= 0 {

@@ -13,14 +13,14 @@ import (
 )
 
 // membersSilence is how long a stream of members may be silent: PostgreSQL may read many rows between two members. A node
-// gives a whole stream no more.
+// allows a whole stream the same time.
 const membersSilence = 15 * time.Minute
 
-// Members returns a page of the IDs of an expression's users, in the order of the IDs. Give next to [After] for the
-// following page; it is empty on the last. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
+// Members returns a page of the IDs of an expression's users, in the order of the IDs. Pass next to [After] for the following
+// page; next is empty on the last page. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
 //
-// Members are read from PostgreSQL: [Age] tells how far that is behind, and [AtLeast] waits for it. Users who were
-// removed, erased or excluded before the call are never listed. A token needs the role members.
+// Members are read from PostgreSQL: [Age] tells how far PostgreSQL is behind, and [AtLeast] waits for it to catch up. Users
+// who were removed, erased or excluded before the call are never listed. A token needs the role members.
 func (c *Client) Members(ctx context.Context, expression string, options ...ReadOption) (ids []string, next string, err error) {
 	var page struct {
 		Users []struct{ ID string }
@@ -33,7 +33,8 @@ func (c *Client) Members(ctx context.Context, expression string, options ...Read
 	return ids, page.Next, err
 }
 
-// Saved has a list of members take the name of a saved audience in place of an expression.
+// Saved makes [Client.Members], [Client.AllMembers] and [Client.DownloadMembers] take the name of a saved audience in place of
+// an expression.
 func Saved() ReadOption {
 	return func(r *request) { r.saved = true }
 }
@@ -50,9 +51,9 @@ func (c *Client) members(ctx context.Context, expression string, options []ReadO
 // Format is the encoding of a download.
 type Format string
 
-// The formats.
+// The formats of a download.
 const (
-	CSV         Format = "csv"         // with exact names
+	CSV         Format = "csv"         // CSV with IDs and titles unchanged
 	Spreadsheet Format = "spreadsheet" // CSV with an apostrophe before what a spreadsheet would evaluate or round
 	NDJSON      Format = "ndjson"
 )
@@ -62,21 +63,23 @@ func (f Format) ask(r *request) {
 	r.silence = membersSilence
 }
 
-// DownloadMembers is [Client.AllMembers] as a file, which the caller closes. Only a whole file ends with [io.EOF].
+// DownloadMembers is like [Client.AllMembers], but streams a file, which the caller must close. Only a complete file ends with
+// [io.EOF].
 func (c *Client) DownloadMembers(ctx context.Context, expression string, f Format, options ...ReadOption) (file io.ReadCloser, err error) {
 	err = c.members(ctx, expression, append(slices.Clip(options), f.ask), &file)
 	return file, err
 }
 
-// Differs has a list of members set *differs to whether PostgreSQL differs from the cluster in one of its segments, so that
-// the list may lack members. A download may find that out itself, so look when it has ended.
+// Differs makes a listing of members set *differs to whether PostgreSQL differs from the cluster in one of the listed
+// segments, so that the list may lack members. A download may discover the difference while it runs, so read *differs after
+// the download has ended.
 func Differs(differs *bool) ReadOption {
 	return func(r *request) { r.differs = differs }
 }
 
-// AllMembers is [Client.Members] without pages: it yields all IDs as they arrive. If the list is incomplete, it ends with
-// an error. [Options.AttemptTimeout] does not cut it. But a node ends a stream after 15 minutes, or if its reader stalls
-// for 30 seconds, so use pages for slow work.
+// AllMembers is like [Client.Members] without pages: it yields all IDs as they arrive. If the list is incomplete, the sequence
+// ends with an error. [Options.AttemptTimeout] does not limit the stream. But a node ends a stream after 15 minutes, or if the
+// reader stalls for 30 seconds, so use pages for slow work.
 func (c *Client) AllMembers(ctx context.Context, expression string, options ...ReadOption) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		stream, err := c.DownloadMembers(ctx, expression, NDJSON, options...)
@@ -105,26 +108,26 @@ func (c *Client) AllMembers(ctx context.Context, expression string, options ...R
 	}
 }
 
-// CopyStage is how far PostgreSQL is with some writes.
+// CopyStage says how far the copying of some writes to PostgreSQL has come.
 type CopyStage string
 
-// The stages.
+// The stages of the copy.
 const (
 	CopyOff         CopyStage = "off"         // the cluster copies nothing
 	CopyUnavailable CopyStage = "unavailable" // PostgreSQL cannot be read, or has a gap
-	CopyBehind      CopyStage = "behind"
-	CopyChanging    CopyStage = "changing" // it has them, except in large segments that are being emptied or replaced
-	CopyDone        CopyStage = "copied"
+	CopyBehind      CopyStage = "behind"      // PostgreSQL does not have the writes yet
+	CopyChanging    CopyStage = "changing"    // PostgreSQL has the writes, except in large segments that are being emptied or replaced
+	CopyDone        CopyStage = "copied"      // PostgreSQL has the writes
 )
 
-// Copied says how far PostgreSQL is with the writes that [AtLeast] or [Linearizable] ask for. It does not wait for them.
-// Writes that PostgreSQL has refused count as copied: use [Client.CopyProgress] to learn of them.
+// Copied returns how far PostgreSQL is with the writes that [AtLeast] or [Linearizable] ask for. It does not wait for the
+// copy. Writes that PostgreSQL has refused count as copied: use [Client.CopyProgress] to learn of refusals.
 func (c *Client) Copied(ctx context.Context, options ...ReadOption) (CopyStage, error) {
 	progress, err := c.CopyProgress(ctx, options...)
 	return progress.Stage, err
 }
 
-// CopyProgress is how far PostgreSQL is with some writes, and what it has refused of anybody's writes.
+// CopyProgress holds the stage of some writes, and the segments in which PostgreSQL has refused any client's writes.
 type CopyProgress struct {
 	Stage       CopyStage            `json:"stage"`
 	Quarantined []QuarantinedSegment `json:"quarantined"` // only with CopyDone
@@ -132,11 +135,11 @@ type CopyProgress struct {
 
 // QuarantinedSegment is a segment with writes in the table quarantine.
 type QuarantinedSegment struct {
-	Segment    string  `json:"segment"`    // "" may be any: it stands for erasures, and for rows before the newest 10,000
-	AgeSeconds float64 `json:"ageSeconds"` // of the latest refusal
+	Segment    string  `json:"segment"`    // the title; "" stands for any segment: erasures, and rows before the newest 10,000
+	AgeSeconds float64 `json:"ageSeconds"` // the age of the latest refusal
 }
 
-// CopyProgress is [Client.Copied] with the segments of which PostgreSQL has refused writes.
+// CopyProgress is like [Client.Copied], but also returns the segments in which PostgreSQL has refused writes.
 func (c *Client) CopyProgress(ctx context.Context, options ...ReadOption) (CopyProgress, error) {
 	var reply CopyProgress
 	_, err := c.do(ctx, request{doing: "ask how far the copy is", method: http.MethodGet, path: "/copy"}.with(options), &reply)

@@ -10,14 +10,14 @@ import (
 	"time"
 )
 
-// Order is the place of a [Change] among the others of its membership: a whole number, Unix seconds with a fraction, or
-// a time of RFC 3339. The change with the highest one decides, in whatever order they arrive.
+// Order is the position of a [Change] among the changes of the same membership: a whole number, Unix seconds with a fraction,
+// or an RFC 3339 time. The change with the highest Order wins, whenever the changes arrive.
 type Order string
 
-// Sequence returns the order of a number, which must not be negative.
+// Sequence returns the [Order] for a sequence number, which must not be negative.
 func Sequence(n int64) Order { return Order(strconv.FormatInt(n, 10)) }
 
-// EventTime returns the order of a time.
+// EventTime returns the [Order] for the time at which an event happened.
 func EventTime(t time.Time) Order { return Order(fmt.Sprintf("%d.%09d", t.Unix(), t.Nanosecond())) }
 
 // orderKey is the key of [Change.Order] in a record.
@@ -29,14 +29,14 @@ const (
 	lateMaxDefault = 25 * time.Second
 )
 
-// effects says what a write does to memberships. Writes that only add can be applied in any order, and so can those
-// that only remove.
+// effects says what a write does to memberships. Writes that only add can be applied in any order, and so can writes that only
+// remove.
 type effects uint8
 
 const (
 	adds effects = 1 << iota
 	removes
-	isOrdered // the cluster orders it among others of this kind
+	isOrdered // the write has an Order, by which the cluster sorts it
 )
 
 func (e effects) commute(other effects) bool {
@@ -47,9 +47,9 @@ func (e effects) commute(other effects) bool {
 type lateWrites struct {
 	mu      sync.Mutex
 	bound   time.Duration
-	told    bool                     // by a node
+	told    bool                     // a node has reported the bound
 	sent    effects                  // of all unordered bulk requests
-	givenUp [2 * isOrdered]time.Time // the last, by its effects
+	givenUp [2 * isOrdered]time.Time // when the last attempt with these effects was given up
 }
 
 func (l *lateWrites) note(e effects) {
@@ -106,8 +106,9 @@ func (c *Client) awaitLate(ctx context.Context, e effects) error {
 	return nil
 }
 
-// Settle waits until none of the client's writes whose outcome is unknown can take effect any more: 25 seconds after
-// the last was given up, with the cluster's defaults. Whatever anybody writes afterwards comes after them.
+// Settle waits until none of the client's writes whose outcome is unknown can take effect any more: 25 seconds after the last
+// such write was given up, with the cluster's defaults. Any later write, by any client, is then ordered after those writes.
+// Settle returns an error if ctx ends first.
 //
 // A cluster with nodes of release 0.4.0 or earlier has no such bound. Settle then fails if [Client.WriteAll] has both
 // added and removed, and an outcome is unknown.

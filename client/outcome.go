@@ -12,15 +12,15 @@ import (
 
 // The outcomes of a write that returned an error. Match them with [errors.Is].
 var (
-	// ErrNotApplied: nothing of the write took effect, and nothing will.
+	// ErrNotApplied means that no part of the write took effect, and no part will.
 	ErrNotApplied = errors.New("not applied")
 
-	// ErrUnknown: the write may have taken effect, or may yet. It is safe to repeat, unless it
-	// removes what somebody has added since, or adds what somebody has removed: see [Order].
+	// ErrUnknown means that the write may have taken effect, or may still do so. Repeating the write is safe, unless it
+	// removes a membership that somebody has added since, or adds a membership that somebody has removed: see [Order].
 	ErrUnknown = errors.New("outcome unknown")
 )
 
-// Problem is a reply with an error status.
+// Problem is a reply with an HTTP error status, from a node or a proxy. Find it in an error with [errors.As].
 type Problem struct {
 	Status     int           // the HTTP status
 	Code       string        // for programs, such as no-such-segment; "" from a proxy, or a node before release 0.7.0
@@ -29,7 +29,7 @@ type Problem struct {
 
 	bulk    *BulkResult // of a bulk request with rejected records
 	partly  bool        // some records of a bulk request were applied, as when its token is revoked meanwhile
-	foreign bool        // it is not a node's, but that of a proxy, which may have sent the request on
+	foreign bool        // the reply came from a proxy, which may have sent the request on
 }
 
 // Error gives the status and the detail in one line.
@@ -44,7 +44,7 @@ func (p *Problem) Error() string {
 // transportError is an attempt that ended without a reply.
 type transportError struct {
 	sent  bool // there was a connection, so the request may have been sent
-	stale bool // that was kept alive, and has ended before any reply, as one does that a node has closed meanwhile
+	stale bool // a kept-alive connection ended before any reply, as when the node has closed it meanwhile
 	err   error
 }
 
@@ -79,7 +79,7 @@ func outcomeOf(r request, err error) error {
 	}
 }
 
-// mayBeLate reports whether a failed attempt at a write may still take effect. One that got a 4xx is over.
+// mayBeLate reports whether a failed attempt at a write may still take effect. An attempt that got a 4xx is over.
 func mayBeLate(r request, err error) bool {
 	problem := problemIn(err)
 	return outcomeOf(r, err) == ErrUnknown && (problem == nil || problem.Status >= http.StatusInternalServerError)
@@ -106,8 +106,8 @@ func problemIn(err error) (problem *Problem) {
 	return problem
 }
 
-// worthRepeating reports whether another round may succeed where this one has failed. One node's certificate may be at
-// fault, but if no URL is trusted, it is the client's authorities.
+// worthRepeating reports whether another round may succeed where this one has failed. One node's certificate may be at fault,
+// but if no URL is trusted, the fault lies with the client's certificate authorities.
 func (f *failure) worthRepeating(r request) bool {
 	return transient(r, f.lastRound[len(f.lastRound)-1]) && slices.ContainsFunc(f.lastRound, func(err error) bool {
 		return !errors.As(err, new(*tls.CertificateVerificationError))

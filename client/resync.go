@@ -9,32 +9,33 @@ import (
 	"net/http"
 )
 
-// ResyncProgress is how far [Client.Resync] has come.
+// ResyncProgress reports how far [Client.Resync] has come.
 type ResyncProgress struct {
 	Step             string   `json:"step"`         // waiting, comparing, suppressions, segments, and at last done or failed
-	Suppressions     int64    `json:"suppressions"` // that were applied
-	Segments         int64    `json:"segments"`     // that are equal by now
+	Suppressions     int64    `json:"suppressions"` // the suppressions that were applied
+	Segments         int64    `json:"segments"`     // the segments that are equal so far, out of SegmentsTotal
 	SegmentsTotal    int64    `json:"segmentsTotal"`
-	Memberships      int64    `json:"memberships"` // that were loaded
+	Memberships      int64    `json:"memberships"` // the memberships that were loaded so far, out of MembershipsTotal
 	MembershipsTotal int64    `json:"membershipsTotal"`
 	Emptied          int64    `json:"emptied"`  // segments that have no members in PostgreSQL
 	Skipped          int64    `json:"skipped"`  // rows whose name or expiry the cluster does not take
 	Erased           int64    `json:"erased"`   // suppressed users who had rows in PostgreSQL
-	Warnings         []string `json:"warnings"` // what force has overridden
+	Warnings         []string `json:"warnings"` // the objections that force has overridden
 
-	Shrunk []ResyncShrink `json:"shrunk"` // only at the end
+	Shrunk []ResyncShrink `json:"shrunk"` // the segments that shrink by more than 25%; set only at the end
 }
 
 // ResyncShrink is a segment that a whole resync shrinks by more than 25%.
 type ResyncShrink struct {
 	Title  string `json:"title"`
 	Before int64  `json:"before"` // members in the cluster
-	After  int64  `json:"after"`  // in PostgreSQL
+	After  int64  `json:"after"`  // members in PostgreSQL
 }
 
-// Resync makes the cluster equal to PostgreSQL. The cluster refuses writes meanwhile. Unless forced, it changes nothing
-// if PostgreSQL does not look like a whole copy. tell, unless nil, is called about once a second. The run ends with
-// ctx, and repeating it is safe. [Options.AttemptTimeout] bounds each wait for progress, not the whole.
+// Resync makes the cluster equal to PostgreSQL. The cluster refuses writes meanwhile. Unless forced, it changes nothing if
+// PostgreSQL does not look like a whole copy. tell, unless nil, gets the progress about once a second. Resync returns the last
+// progress, even with an error. The run ends with ctx, and repeating it is safe. [Options.AttemptTimeout] bounds each wait for
+// progress, not the whole.
 func (c *Client) Resync(ctx context.Context, force bool, tell func(ResyncProgress)) (last ResyncProgress, err error) {
 	return c.resync(ctx, fmt.Appendf(nil, `{"force":%t}`, force), "the resync was cut off, so the cluster may be only partly equal to PostgreSQL", tell)
 }

@@ -67,8 +67,8 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 	}
 }
 
-// round asks each URL at most once, and one of them again if its connection was stale and the request may be repeated. It
-// returns the errors of all attempts, or nil after a success.
+// round asks each URL at most once, and one URL again if its connection was stale and the request may be repeated. It returns
+// the errors of all attempts, or nil after a success.
 func (c *Client) round(ctx context.Context, r request, value any) (http.Header, []error) {
 	var errs []error
 	first, askedAgain := int(c.first.Load()), false
@@ -93,7 +93,7 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 			return nil, errs
 		}
 		if isStale(err) && !askedAgain && r.isRepeatable() {
-			c.http.CloseIdleConnections() // they may be as stale
+			c.http.CloseIdleConnections() // the other idle connections may be stale too
 			askedAgain = true
 			i--
 			continue

@@ -12,8 +12,8 @@ import (
 
 // SavedAudience is an expression that the cluster keeps under a name, and counts in the background.
 type SavedAudience struct {
-	Name        string      `json:"name"` // by the rules for a title
-	Expression  string      `json:"q"`    // as for [Client.Audience]
+	Name        string      `json:"name"` // the audience's name, which follows the rules for a title
+	Expression  string      `json:"q"`    // the expression, as for [Client.Audience]
 	Description string      `json:"description"`
 	UpdatedAt   UnixSeconds `json:"updatedAt"`
 	ETag        string      `json:"-"` // names this revision: see [Client.SaveAudience]
@@ -22,7 +22,7 @@ type SavedAudience struct {
 // SavedCount is the size of a saved audience.
 type SavedCount struct {
 	Audience
-	AsOf UnixSeconds `json:"asOf"` // it includes every write that was acknowledged before
+	AsOf UnixSeconds `json:"asOf"` // the count includes every write that was acknowledged before this time
 }
 
 // ListedAudience is an element of [Client.SavedAudiences]. It has no ETag, and its AsOf is 0 until it has been counted.
@@ -34,22 +34,22 @@ type ListedAudience struct {
 // SavedHistory is the size of a saved audience at the ticks kept, in ascending order.
 type SavedHistory struct {
 	Points []SavedPoint  `json:"points"`
-	Gaps   []UnixSeconds `json:"gaps"` // the ticks at which it was not counted
+	Gaps   []UnixSeconds `json:"gaps"` // the ticks at which the audience was not counted
 }
 
 // SavedPoint is what a saved audience counted at one tick.
 type SavedPoint struct {
 	Point
-	Changed       bool     `json:"changed"` // the point before it was counted by another expression
+	Changed       bool     `json:"changed"` // the previous point was counted by another expression
 	EmptySegments []string `json:"emptySegments"`
 }
 
 // SaveAudience creates an audience if a.ETag is empty, and otherwise replaces the revision with that tag. So to change an
 // audience, edit what [Client.SavedAudience] or this method has returned.
 //
-// It never overwrites a change that the caller has not seen, not even in a retry: the error then has a [*Problem] with
-// status 412. It succeeds if the audience already has this expression and description, so it is safe to repeat. Finding
-// that out takes the role read.
+// SaveAudience never overwrites a change that the caller has not seen, not even in a retry: the error then has a [*Problem]
+// with status 412. It succeeds if the audience already has this expression and description, so it is safe to repeat. For that
+// check, the token needs the role read.
 func (c *Client) SaveAudience(ctx context.Context, a SavedAudience) (SavedAudience, error) {
 	r := aboutSaved("save", http.MethodPut, a.Name, "")
 	if !utf8.ValidString(a.Expression) || !utf8.ValidString(a.Description) {
@@ -67,7 +67,8 @@ func (c *Client) SaveAudience(ctx context.Context, a SavedAudience) (SavedAudien
 	return saved, err
 }
 
-// SavedAudience returns a definition. If the name is unknown, the error has a [*Problem] with status 404.
+// SavedAudience returns the definition of a saved audience. If the name is unknown, the error has a [*Problem] with status
+// 404.
 func (c *Client) SavedAudience(ctx context.Context, name string, options ...ReadOption) (SavedAudience, error) {
 	return c.definition(ctx, aboutSaved("read", http.MethodGet, name, "").with(options))
 }
@@ -80,12 +81,12 @@ func (c *Client) DeleteAudience(ctx context.Context, name, etag string) error {
 	r.ifMatch = etag
 	_, err := c.do(ctx, r, nil)
 	if errors.Is(err, ErrUnknown) && hasStatus(err, http.StatusNotFound) {
-		return nil // it is gone after an attempt whose reply was lost
+		return nil // the audience is gone after an attempt whose reply was lost
 	}
 	return err
 }
 
-// SavedAudiences returns all that the token may use, by name, with their latest counts.
+// SavedAudiences returns the saved audiences that the token may use, sorted by name, with their latest counts.
 func (c *Client) SavedAudiences(ctx context.Context, options ...ReadOption) ([]ListedAudience, error) {
 	var reply struct{ Audiences []ListedAudience }
 	r := request{doing: "list the saved audiences", method: http.MethodGet, path: "/audiences"}
@@ -93,8 +94,9 @@ func (c *Client) SavedAudiences(ctx context.Context, options ...ReadOption) ([]L
 	return reply.Audiences, err
 }
 
-// SavedCount returns the latest count of a saved audience at once. That is normally less than a minute old. With
-// [Linearizable], [AtLeast], [AsOf], or a [MaxAge] that it does not meet, the audience is counted as by [Client.Audience].
+// SavedCount returns the latest count of a saved audience at once. The count is normally less than a minute old. With
+// [Linearizable], [AtLeast], [AsOf], or a [MaxAge] that the latest count does not meet, the audience is counted as by
+// [Client.Audience].
 func (c *Client) SavedCount(ctx context.Context, name string, options ...ReadOption) (SavedCount, error) {
 	var count SavedCount
 	_, err := c.do(ctx, aboutSaved("count", http.MethodGet, name, "/count").with(options), &count)

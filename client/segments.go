@@ -31,34 +31,36 @@ func AtLeast(v Version) ReadOption {
 	return func(r *request) { r.minVersion = v.String() }
 }
 
-// MaxAge asks for an answer that is no older than a time, of whole seconds.
-// Nodes that are further behind are skipped, like those that do not answer.
+// MaxAge asks for an answer that is no older than d, in whole seconds. Nodes that are further behind are skipped, like nodes
+// that do not answer.
 func MaxAge(d time.Duration) ReadOption { return length("max_age", d) }
 
-// Age has the read set *age to how old its answer may be: it includes every write from before
-// that. It is 0 up to a second, and for linearizable reads.
+// Age makes a read set *age to how old its answer may be: the answer includes every write that is older. The age is 0 for an
+// answer up to a second old, and for linearizable reads.
 func Age(age *time.Duration) ReadOption {
 	return func(r *request) { r.age = age }
 }
 
-// Limit asks for the first n segments only: the largest, unless they are in the order of their titles.
+// Limit asks for the first n results only. For [Client.Counts] these are the largest segments, unless [Prefix] or [After]
+// sorts them by title. For [Client.Members], n is the size of a page.
 func Limit(n int) ReadOption {
 	return func(r *request) { r.query.Set("limit", strconv.Itoa(n)) }
 }
 
-// Prefix has [Client.Counts] return only the segments whose titles begin with a text, in the order of their titles.
+// Prefix makes [Client.Counts] return only the segments whose titles begin with text, sorted by title.
 func Prefix(text string) ReadOption {
 	return func(r *request) { r.query.Set("prefix", text) }
 }
 
-// After has [Client.Counts] return the segments in the order of their titles, from after this one. With [Limit] it
-// reads a page: give "" for the first, and the last title of a page for the next. A short page is the last.
+// After makes [Client.Counts] return the segments after the given title, sorted by title. With [Limit] it reads a page: pass
+// "" for the first page, and the last title of a page for the next. A short page is the last. For [Client.Members], pass the
+// next that the previous call returned.
 func After(title string) ReadOption {
 	return func(r *request) { r.query.Set("after", title) }
 }
 
-// Reply has the read set *reply to the JSON as the node wrote it, with the fields that only the node knows. A stream
-// leaves it alone, and [Client.Users] sets it to the last of its replies.
+// Reply makes a read set *reply to the node's unparsed JSON, including fields that this client does not know. A streamed read
+// leaves *reply unchanged, and [Client.Users] sets it to the reply to its last request.
 func Reply(reply *json.RawMessage) ReadOption {
 	return func(r *request) { r.reply = reply }
 }

@@ -5,15 +5,16 @@ import (
 	"net/http"
 )
 
-// TokenInfo is what a token may do.
+// TokenInfo describes what a token may do.
 type TokenInfo struct {
-	Name   string   `json:"name"` // "": the node uses no tokens
+	Name   string   `json:"name"` // the token's name; "": the node uses no tokens
 	Roles  []string `json:"roles"`
-	Prefix string   `json:"prefix"` // of the titles that it may see or change
+	Prefix string   `json:"prefix"` // the prefix of the titles that the token may see or change
 
-	// What the node refuses of writes. Nodes before release 0.7.0 do not tell, nor do others to a token that may not write.
+	// LifetimeMax and ProtectedSegments say which writes the node refuses. They are empty for a token that may not write, and
+	// from nodes before release 0.7.0.
 	LifetimeMax       int64    `json:"lifetimeMaxSeconds"` // write.lifetime_max, in seconds
-	ProtectedSegments []string `json:"protectedSegments"`  // those that begin with Prefix
+	ProtectedSegments []string `json:"protectedSegments"`  // the protected segments that begin with Prefix
 }
 
 // TokenInfo asks a node what the client's token may do there.

@@ -14,31 +14,31 @@ import (
 	"unicode/utf8"
 )
 
-// Upload is many writes that count as of the moment at which it began: see docs/UPLOADS.md. Any goroutine may use it.
-// Once it has ended, the errors of its methods have a [*Problem] with status 404.
+// Upload is a group of writes that all count as made at the moment when the upload began: see docs/UPLOADS.md. It is safe for
+// concurrent use. Once the upload has ended, its methods, except End, return errors that have a [*Problem] with status 404.
 type Upload struct {
 	client *Client
 	id     string
 	sent   atomic.Int64 // memberships that were acknowledged
 }
 
-// UploadOptions are those of [Client.BeginUpload].
+// UploadOptions configures [Client.BeginUpload].
 type UploadOptions struct {
-	Replace  bool          // its memberships replace segments; otherwise they take effect at once
-	Segments []string      // that it replaces, up to 1,000; [Upload.Renew] adds more
-	Lease    time.Duration // it ends unless it is renewed so often; 0: ten minutes
+	Replace  bool          // the memberships wait for [Upload.Replace]; otherwise they take effect at once
+	Segments []string      // the titles of the segments to replace, up to 1,000; [Upload.Renew] adds more
+	Lease    time.Duration // how long the upload stays open without [Upload.Renew]; 0: ten minutes
 }
 
 // UploadTally counts what has happened since an upload began.
 type UploadTally struct {
-	Memberships    int64 `json:"memberships"` // that it has written, repeated requests included
-	LaterAdditions int64 `json:"laterAdditions"`
-	LaterRemovals  int64 `json:"laterRemovals"`
-	LaterErasures  int64 `json:"laterErasures"`
+	Memberships    int64 `json:"memberships"`    // the memberships that the upload has written, repeated requests included
+	LaterAdditions int64 `json:"laterAdditions"` // additions by others to the upload's segments, before it replaced them
+	LaterRemovals  int64 `json:"laterRemovals"`  // removals by others from the upload's segments, before it replaced them
+	LaterErasures  int64 `json:"laterErasures"`  // erasures of any user
 }
 
-// BeginUpload begins one. Call it before you read the data. Until all nodes are upgraded, the error has a [*Problem] with
-// status 404 or 409.
+// BeginUpload opens an upload. Call it before you read the data to upload, so that writes made after that reading count as
+// later. Call [Upload.End] when done. Until all nodes are upgraded, the error has a [*Problem] with status 404 or 409.
 func (c *Client) BeginUpload(ctx context.Context, o UploadOptions) (*Upload, error) {
 	body := uploadBody{Kind: "add", Segments: o.Segments}
 	if o.Replace {
@@ -54,7 +54,7 @@ func (c *Client) BeginUpload(ctx context.Context, o UploadOptions) (*Upload, err
 	return c.ResumeUpload(id), nil
 }
 
-// ResumeUpload returns the upload with an [Upload.ID]. It sends no request.
+// ResumeUpload returns a handle for an open upload, given its [Upload.ID]. It sends no request, and so does not check the ID.
 func (c *Client) ResumeUpload(id string) *Upload { return &Upload{client: c, id: id} }
 
 type uploadBody struct {
@@ -73,27 +73,28 @@ func (c *Client) postUpload(ctx context.Context, doing, path string, b uploadBod
 	return reply.Upload, err
 }
 
-// ID returns what the cluster calls the upload.
+// ID returns the cluster's identifier of the upload, for [Client.ResumeUpload].
 func (u *Upload) ID() string { return u.id }
 
 func (u *Upload) path() string { return "/uploads/" + escape(u.id) }
 
-// Renew begins the lease anew, and names up to 1,000 more segments to replace. Additions to those, and removals from
-// them, stand from now on.
+// Renew restarts the upload's lease, and names up to 1,000 more segments to replace. From now on, additions to those segments
+// and removals from them survive the replacement.
 func (u *Upload) Renew(ctx context.Context, segments ...string) error {
 	_, err := u.client.postUpload(ctx, "renew the upload", u.path(), uploadBody{Segments: segments})
 	return err
 }
 
-// WriteAll is [Client.WriteAll] within the upload. One that replaces takes only additions without an order.
+// WriteAll is [Client.WriteAll] within the upload. An upload that replaces segments accepts only additions without an [Order].
 func (u *Upload) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
 	r, err := u.client.writeAll(ctx, u.id, changes)
 	u.sent.Add(r.Created + r.Renewed + r.Unchanged + r.Expired + r.Deleted + r.Absent + r.Suppressed + r.Superseded)
 	return r, err
 }
 
-// Replace gives a segment the members that the upload has written to it, even if there are none, with the writes that
-// others have made since. If something newer has emptied or replaced it, the error has a [*Problem] with status 409.
+// Replace atomically gives a segment the members that the upload has written to it, even if there are none, plus the writes
+// that others have made since. If a newer operation has emptied or replaced the segment, the error has a [*Problem] with
+// status 409.
 func (u *Upload) Replace(ctx context.Context, title string) (Written, error) {
 	return u.client.write(ctx, request{
 		doing: fmt.Sprintf("replace %q", title), method: http.MethodPost, path: "/segments/" + escape(title) + "/replace", query: url.Values{"upload": {u.id}},

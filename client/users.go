@@ -11,22 +11,22 @@ import (
 	"unicode/utf8"
 )
 
-// UnixSeconds is an instant as the API writes it. 0 is none.
+// UnixSeconds is an instant in seconds since the Unix epoch, as the API writes it. 0 means no instant.
 type UnixSeconds int64
 
 // Never is the expiry of a permanent membership, in writes and in replies: the last second of the year 9999.
 const Never UnixSeconds = 253402300799
 
-// At returns the instant, cut to the second.
+// At converts a time to [UnixSeconds], dropping the fraction of a second.
 func At(t time.Time) UnixSeconds { return UnixSeconds(t.Unix()) }
 
 // Time returns the instant in UTC.
 func (s UnixSeconds) Time() time.Time { return time.Unix(int64(s), 0).UTC() }
 
-// Seconds is a length of time as the API writes it. 0 is none.
+// Seconds is a duration in seconds, as the API writes it. 0 means no duration.
 type Seconds int64
 
-// For returns the length of time, rounded up to the second.
+// For converts a duration to [Seconds], rounding up.
 func For(d time.Duration) Seconds {
 	if d%time.Second > 0 {
 		return Seconds(d/time.Second) + 1
@@ -37,43 +37,43 @@ func For(d time.Duration) Seconds {
 // Membership is one user in one segment until its expiry. Give an Expiry or a Lifetime. Without either, the membership
 // has the cluster's default lifetime, which is 14 days unless it is set otherwise.
 type Membership struct {
-	ID       string      `json:"ID"`                       // 1 to 128 bytes of UTF-8 without control characters
-	Segment  string      `json:"segment"`                  // the same
-	Expiry   UnixSeconds `json:"expiredSegment,omitempty"` // by default at most 400 days ahead, or [Never]
-	Lifetime Seconds     `json:"expiresIn,omitempty"`      // from when a node reads the write: see [For]
+	ID       string      `json:"ID"`                       // the user's ID: 1 to 128 bytes of UTF-8 without control characters
+	Segment  string      `json:"segment"`                  // the segment's title, by the same rules as ID
+	Expiry   UnixSeconds `json:"expiredSegment,omitempty"` // the end: by default at most 400 days ahead, or [Never]
+	Lifetime Seconds     `json:"expiresIn,omitempty"`      // counted from when a node reads the write: see [For]
 }
 
-// Change puts a membership, or ends it.
+// Change is a write that puts a membership or ends it.
 type Change struct {
 	Membership
-	Remove bool  `json:"remove,omitempty"`
-	Order  Order `json:"order,omitempty"` // "": it takes effect when it arrives
+	Remove bool  `json:"remove,omitempty"` // end the membership instead of putting it
+	Order  Order `json:"order,omitempty"`  // "": the change takes effect in the order of arrival
 }
 
 // Status says what a write did.
 type Status string
 
-// The statuses.
+// The statuses that writes return.
 const (
 	Created    Status = "created"    // of Put: the membership is new
-	Renewed    Status = "renewed"    // of Put: it was there, and now lasts longer
-	Unchanged  Status = "unchanged"  // of Put: it was there, and lasts as long or longer
-	Expired    Status = "expired"    // of Put: its expiry has passed; never counted
-	Deleted    Status = "deleted"    // of Delete and Unsuppress: it has ended
+	Renewed    Status = "renewed"    // of Put: the membership existed, and now lasts longer
+	Unchanged  Status = "unchanged"  // of Put: the membership existed, and already lasts as long or longer
+	Expired    Status = "expired"    // of Put: the expiry has passed, so the membership is never counted
+	Deleted    Status = "deleted"    // of Delete and Unsuppress: the membership or the suppression has ended
 	Absent     Status = "absent"     // of Delete, Empty and Unsuppress: there was nothing to end
 	Erased     Status = "erased"     // of Erase and Suppress
 	Suppressed Status = "suppressed" // of Put: the user is suppressed, and nothing was recorded
 	Emptied    Status = "emptied"    // of Empty
 	Replaced   Status = "replaced"   // of Replace
-	Superseded Status = "superseded" // of a change with an Order: it has lost against another write
+	Superseded Status = "superseded" // of a change with an Order: the change has lost against another write
 )
 
 // Written is the reply to a write of one membership, user or segment.
 type Written struct {
 	Status  Status  `json:"status"`
-	Version Version `json:"-"` // for [AtLeast]
+	Version Version `json:"-"` // pass it to [AtLeast] to read this write
 
-	Erasure // of Erase and Suppress
+	Erasure // set only by Erase and Suppress
 }
 
 // User is a user with the memberships that have not expired.
@@ -81,7 +81,8 @@ type User struct {
 	ID       string        `json:"ID"`
 	Segments []UserSegment `json:"segments"`
 
-	// SuppressedUntil is 0 unless the user is suppressed, and for a token with a prefix. It may be [Never].
+	// SuppressedUntil is when the user's suppression ends, which may be [Never]. It is 0 if the user is not suppressed, and
+	// always for a token with a prefix.
 	SuppressedUntil UnixSeconds `json:"suppressedUntil,omitempty"`
 }
 
@@ -91,12 +92,13 @@ type UserSegment struct {
 	Expiry UnixSeconds `json:"expiredSegment"`
 }
 
-// Put records the membership, or renews it: the later expiry wins.
+// Put records a membership, or renews it: the later expiry wins. [Written.Status] says which happened. An error matches either
+// [ErrNotApplied] or [ErrUnknown].
 func (c *Client) Put(ctx context.Context, m Membership) (Written, error) {
 	return c.Write(ctx, Change{Membership: m})
 }
 
-// Write makes one change. With an [Order], it is safe to repeat even if it removes.
+// Write applies one change. A change with an [Order] is safe to repeat, even if it is a removal.
 func (c *Client) Write(ctx context.Context, m Change) (Written, error) {
 	doing := fmt.Sprintf("put %q into %q", m.ID, m.Segment)
 	if m.Remove {
@@ -142,7 +144,7 @@ func (c *Client) User(ctx context.Context, id string, options ...ReadOption) (Us
 	return user, err
 }
 
-// Delete ends one membership before its expiry.
+// Delete ends one membership before its expiry. The status is [Deleted], or [Absent] if the user was not in the segment.
 func (c *Client) Delete(ctx context.Context, id, segment string) (Written, error) {
 	if isFragile(id) || isFragile(segment) {
 		return c.Write(ctx, Change{Membership: Membership{ID: id, Segment: segment}, Remove: true})

@@ -8,12 +8,12 @@ import (
 	"strings"
 )
 
-// Version says how far a write reached: the index of the entry that holds it, for
-// each shard it touched. Given to a read with [AtLeast], the node answers only once
-// it has applied that much. The zero value asks for nothing.
+// Version identifies a write by the index of its log entry in each shard that it touched. When a read passes a Version to
+// [AtLeast], the node answers only once it has applied those entries. The zero value asks for nothing.
 type Version map[int]uint64
 
-// ParseVersion reads what [Version.String] wrote: "0:1042,3:77", or "".
+// ParseVersion parses the format of [Version.String], such as "0:1042,3:77". It returns nil for "", and an error for malformed
+// text.
 func ParseVersion(s string) (Version, error) {
 	if s == "" {
 		return nil, nil
@@ -48,7 +48,8 @@ func (v Version) String() string {
 	return string(text)
 }
 
-// Merge returns the version that includes both: for each shard, the higher index.
+// Merge returns the version that includes both v and other: for each shard, the higher index. It changes neither, but returns
+// other itself if v is empty.
 func (v Version) Merge(other Version) Version {
 	if len(v) == 0 {
 		return other

@@ -9,20 +9,20 @@ import (
 // Watch is a segment whose changes are in the feed.
 type Watch struct {
 	Title string      `json:"title"`
-	Since UnixSeconds `json:"since"`
+	Since UnixSeconds `json:"since"` // when the watch began
 
-	Warning string `json:"warning,omitempty"` // of [Client.Watch]: see [Options.Warned]
+	Warning string `json:"warning,omitempty"` // set only by [Client.Watch]: see [Options.Warned]
 }
 
 // ChangesDay counts the events of a segment on a day in UTC.
 type ChangesDay struct {
-	At      UnixSeconds `json:"at"` // its first second
+	At      UnixSeconds `json:"at"` // the day's first second
 	Entered uint64      `json:"entered"`
 	Left    uint64      `json:"left"`
 }
 
-// Watch starts the feed of changes for a segment, unless it is watched already. Every write after it has returned gives
-// its events. Present members give none until they leave.
+// Watch starts the feed of changes for a segment, unless the segment is watched already. Every write made after Watch returns
+// produces its events. Existing members produce no event until they leave.
 func (c *Client) Watch(ctx context.Context, title string) (Watch, error) {
 	var w Watch
 	_, err := c.do(ctx, aboutWatch("watch", http.MethodPut, title), &w)
@@ -35,7 +35,7 @@ func (c *Client) Unwatch(ctx context.Context, title string) error {
 	return err
 }
 
-// Watches returns the watched segments that the token covers, by title.
+// Watches returns the watched segments that the token covers, sorted by title.
 func (c *Client) Watches(ctx context.Context, options ...ReadOption) ([]Watch, error) {
 	var reply struct{ Watches []Watch }
 	r := request{doing: "list the watched segments", method: http.MethodGet, path: "/watches"}

@@ -16,10 +16,10 @@ const (
 	retryForDefault   = 2 * time.Minute
 )
 
-// ErrDropped is the cause of a change that a [Writer] has not taken, because it was full or closed.
+// ErrDropped means that a [Writer] did not accept a change, because the writer was full or closed.
 var ErrDropped = errors.New("dropped")
 
-// WriterOptions are those of [Client.NewWriter]. Only Failed is required.
+// WriterOptions configures [Client.NewWriter]. Only Failed is required.
 type WriterOptions struct {
 	// Failed is called once for each change that is not known to be committed. The error matches exactly one of
 	// [ErrNotApplied] and [ErrUnknown]. If the change was dropped, it matches [ErrDropped] too, and if a node has rejected
@@ -35,24 +35,24 @@ type WriterOptions struct {
 	// 1 KB with the longest. 0: 100,000.
 	RecordsMax int
 
-	// DropWhenFull has a full writer drop further changes. Otherwise they wait for room.
+	// DropWhenFull makes a full writer drop further changes. Otherwise [Writer.Write] blocks until there is room.
 	DropWhenFull bool
 
-	// RetryFor is how long a change is tried while the cluster takes nothing. Keep it below the cluster's
+	// RetryFor is how long a change is retried while the cluster accepts no writes. Keep it below the cluster's
 	// write.order_window. 0: two minutes.
 	RetryFor time.Duration
 }
 
 // Writer collects changes, and sends them in the background. Any number of goroutines may use it at once.
 //
-// It has one bulk request under way at a time, so changes take effect in the order in which it took them. After an
-// attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt could undo:
-// see "Order" in the package comment. It repeats removals too. That is no different from sending them late.
+// A Writer has one bulk request under way at a time, so changes take effect in the order in which it took them. After an
+// attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt could undo: see
+// "Order" in the package comment. It also retries removals, which has the same effect as sending them late.
 //
-// Within a batch, a change is folded into the one before it of the same membership if it repeats that one, or only
-// moves its Expiry ahead by up to an hour. The two then succeed or fail as one.
+// Within a batch, a change is merged into the previous change of the same membership if it repeats that change, or only moves
+// its Expiry ahead by up to an hour. The two then succeed or fail as one.
 //
-// Changes with and without an [Order] need separate requests, so give one to all or to none.
+// Changes with and without an [Order] need separate requests, so give an Order to all changes or to none.
 type Writer struct {
 	options  WriterOptions
 	batchMax int // records
@@ -67,11 +67,12 @@ type Writer struct {
 	held    int       // changes in all batches, also in the one that is being sent
 	begun   uint64    // batches, ever
 	settled uint64    // batches whose changes are all committed or reported
-	version Version   // covers those
+	version Version   // covers the settled batches
 	closed  bool
 }
 
-// NewWriter returns a writer, which must be closed. It has its own rule for retries, in place of [Options.RetriesMax].
+// NewWriter starts a [Writer], which the caller must close. The writer retries for [WriterOptions.RetryFor], whatever
+// [Options.RetriesMax] says. NewWriter returns an error if Failed is nil or an option is negative.
 func (c *Client) NewWriter(o WriterOptions) (*Writer, error) {
 	if o.Failed == nil {
 		return nil, errors.New("WriterOptions.Failed is nil: give a function that logs or counts the changes that fail")
@@ -91,10 +92,10 @@ func (c *Client) NewWriter(o WriterOptions) (*Writer, error) {
 	return w, nil
 }
 
-// Add takes a membership to be recorded or renewed: see [Writer.Write].
+// Add queues a membership to be recorded or renewed: see [Writer.Write].
 func (w *Writer) Add(ctx context.Context, m Membership) { w.Write(ctx, Change{Membership: m}) }
 
-// Write takes a change, and does not wait for the network. Every failure goes to [WriterOptions.Failed].
+// Write queues a change, and does not wait for the network. Every failure goes to [WriterOptions.Failed].
 //
 // The context matters only while the writer is full and waits for room: if it ends first, the change is dropped.
 func (w *Writer) Write(ctx context.Context, c Change) {
@@ -141,7 +142,8 @@ func (w *Writer) take(ctx context.Context, c Change) error {
 }
 
 // Flush sends what the writer has taken so far, and waits until each of these changes is committed or reported to
-// [WriterOptions.Failed]. The version is for [AtLeast]. The only error is that of the context; the writer then goes on.
+// [WriterOptions.Failed]. The version is for [AtLeast]. The only error is the context's error, after which the writer keeps
+// sending.
 func (w *Writer) Flush(ctx context.Context) (Version, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -151,8 +153,8 @@ func (w *Writer) Flush(ctx context.Context) (Version, error) {
 	return w.version, err
 }
 
-// Close is [Writer.Flush], after which the writer drops all changes. If the context ends first, Close gives up the
-// changes that are left, reports each of them, and returns the context's error. The client stays open.
+// Close flushes the writer and stops it; later changes are dropped. If the context ends first, Close gives up the remaining
+// changes, reports each to [WriterOptions.Failed], and returns the context's error. The client stays open.
 func (w *Writer) Close(ctx context.Context) error {
 	w.mu.Lock()
 	w.closed = true

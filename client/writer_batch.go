@@ -49,7 +49,7 @@ func (m Change) lineBytes() int {
 	return len(m.ID) + len(m.Segment) + len(m.Order) + lineOverheadBytes
 }
 
-// fold merges a change into the last one of its membership, and reports whether that was possible.
+// fold merges a change into the last change of the same membership, and reports whether that was possible.
 func (b *batch) fold(c Change) bool {
 	at, found := b.latest[membershipKey{c.ID, c.Segment}]
 	if !found {
@@ -68,7 +68,7 @@ func (b *batch) fold(c Change) bool {
 	return true
 }
 
-// renewalSecondsMax bounds by how much folding moves an expiry. One that is far off may be a mistake, such as
+// renewalSecondsMax bounds by how much folding moves an expiry. An expiry that is far off may be a mistake, such as
 // milliseconds, and the node would then reject the good addition with it.
 const renewalSecondsMax = 3600
 
@@ -76,12 +76,13 @@ func isRenewal(earlier, later UnixSeconds) bool {
 	return earlier > 0 && earlier <= later && later-earlier <= renewalSecondsMax
 }
 
-// fits reports whether a change can go into the same request as those of the batch.
+// fits reports whether a change can go into the same request as the batch's changes.
 func (b *batch) fits(c Change) bool {
 	return b.bytes+c.lineBytes() <= bulkBytesMax && (c.Order == "") == (b.changes[0].Order == "")
 }
 
-// add copies the names, which may be parts of a large string, or of a buffer that a web framework uses again.
+// add appends a change. It copies the names, which may be parts of a large string, or of a buffer that a web framework uses
+// again.
 func (b *batch) add(c Change) {
 	c.ID, c.Segment, c.Order = strings.Clone(c.ID), strings.Clone(c.Segment), Order(strings.Clone(string(c.Order)))
 	b.latest[membershipKey{c.ID, c.Segment}] = len(b.changes)

@@ -14,13 +14,13 @@ type batchSender struct {
 	client  *Client
 	options WriterOptions
 
-	// patientSince is when the present batch began, or when the cluster last answered one, whichever is later. So a
+	// patientSince is when the present batch began, or when the cluster last answered a batch, whichever is later. So a
 	// cluster that is only slow costs no change, and during an outage each batch is given up at the same age.
 	patientSince time.Time
 	version      Version // of the present batch
 }
 
-// send returns when each change of the batch is committed or reported. The version covers those that are committed.
+// send returns when each change of the batch is committed or reported. The version covers the committed changes.
 func (s *batchSender) send(ctx context.Context, b *batch) Version {
 	if b.begun.After(s.patientSince) {
 		s.patientSince = b.begun
@@ -78,7 +78,7 @@ func (s *batchSender) request(changes []Change) request {
 	return r
 }
 
-// reportRejections returns the changes that come after the last rejection.
+// reportRejections passes the rejected changes to Failed, and returns the changes that come after the last rejection.
 func (s *batchSender) reportRejections(changes []Change, rejections []Rejection) (rest []Change) {
 	var last int64
 	for _, r := range rejections {

@@ -11,10 +11,10 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// Fork is where a shard's log parts from that of a cluster which it was restored or recovered from.
+// Fork is the point where a shard's log diverges from the log of a cluster that this cluster was restored or recovered from.
 type Fork struct {
-	Incarnation string // of that cluster
-	Index       uint64 // of the last entry that both have
+	Incarnation string // the incarnation of the earlier cluster
+	Index       uint64 // the index of the last entry that both logs have
 }
 
 // openCursor reads the stream's cursor, or creates it where its ancestors have left off.
@@ -36,9 +36,10 @@ func (r *run) openCursor(ctx context.Context) error {
 
 const parentsEvery = 250 * time.Millisecond
 
-// awaitParents waits until PostgreSQL has what the shards that this one was split from had of its users. If it overtakes
-// their jobs, it returns the segments of these. The stream gets its cursor only then. So a database that is set back to before
-// that lacks the cursor, the next flush is fenced, and the stream waits here again.
+// awaitParents waits until PostgreSQL has the writes that the shard's parents, from which it was split, had for its users. If
+// the shard overtakes its parents' jobs, awaitParents returns the segments that those jobs hold. The stream gets its cursor
+// only afterwards. So a database that is set back to an earlier point lacks the cursor, the next flush is fenced, and the
+// stream waits here again.
 func (r *run) awaitParents(ctx context.Context, overtakes bool) (held []string, _ error) {
 	defer r.sink.stats.waits(r.stream, "")
 	for shard, index := range r.outbox.After() {

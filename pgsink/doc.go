@@ -52,8 +52,8 @@
 // shard led, under the context of that leadership; it returns when the context ends,
 // after its goroutines. Close the Sink after the last Run has returned.
 //
-// A Run that is behind divides its work among its share of [Options.Connections], also during a job. The transactions
-// begin and commit in log order, and write their rows at the same time.
+// A Run that is behind divides its work among its part of [Options.Connections], also during a job. The transactions begin and
+// commit in log order, and write their rows at the same time.
 //
 // # Bounds
 //

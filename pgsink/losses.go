@@ -9,18 +9,18 @@ import (
 	"headcount/pgsink/internal/readback"
 )
 
-// Losses are the writes that the database says it lacks, whichever node or cluster has noted them.
+// Losses describes the writes that the database is recorded to lack, whichever node or cluster recorded them.
 type Losses struct {
-	GapShards  []int     // that have a gap, in order
-	LatestGap  time.Time // by the database's clock
-	Quarantine Quarantine
+	GapShards  []int      // the shards that have a [Gap], in ascending order
+	LatestGap  time.Time  // when the latest gap was recorded, by the database's clock
+	Quarantine Quarantine // the rows that PostgreSQL refused
 }
 
-// Quarantine sums up the newest rows of that table.
+// Quarantine summarizes the newest 10,000 rows of the table quarantine, which holds the writes that PostgreSQL refused.
 type Quarantine struct {
-	Rows, Erasures, Deletions int
+	Rows, Erasures, Deletions int       // the rows counted, and the erasures and deletions among them
 	More                      bool      // there are older rows, which are not counted
-	Latest                    time.Time // by the database's clock
+	Latest                    time.Time // the time of the newest row, by the database's clock
 }
 
 // lossesReading is the outcome of [readback.ReadLosses].
@@ -46,7 +46,7 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 			_, _ = s.schema.ReadLayoutFrom(ctx, s.health) // another node may have converted the table; if this fails, writing is only slower
 			s.stats.closeGaps(began, l.GapShards)
 			logged = false
-		case !logged && ctx.Err() == nil && !database.IsSchemaMissing(err): // that is so at every first start
+		case !logged && ctx.Err() == nil && !database.IsSchemaMissing(err): // the schema is missing at every first start
 			logged = true
 			s.o.Logger.Warn("this node cannot tell whether PostgreSQL has gaps or quarantined rows; trying again", "error", err)
 		}
@@ -54,7 +54,8 @@ func (s *Sink) WatchLosses(ctx context.Context) {
 	})
 }
 
-// Losses returns what [Sink.WatchLosses] has read within the last seconds, and whether it has. It never waits.
+// Losses returns the last reading of [Sink.WatchLosses]. known is false if there is no reading, or the last reading failed.
+// Losses never blocks.
 func (s *Sink) Losses() (l Losses, known bool) {
 	if last := s.losses.Load(); last != nil && last.err == nil {
 		return last.losses, true

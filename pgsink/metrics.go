@@ -183,7 +183,7 @@ func (s *stats) gapNoted(st Stream) {
 	s.stream(st).gapNoted = time.Now()
 }
 
-// closeGaps forgets the gaps that were noted before a reading began, and that it has not found.
+// closeGaps forgets the gaps that were noted before a reading began, and that the reading has not found.
 func (s *stats) closeGaps(began time.Time, openShards []int) {
 	s.Lock()
 	defer s.Unlock()

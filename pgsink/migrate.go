@@ -10,18 +10,18 @@ import (
 	"headcount/pgsink/internal/migrate"
 )
 
-// ErrSchemaNewer says that a newer version of this program has been at the database.
+// ErrSchemaNewer means that a newer release has migrated the database to a schema that this program does not know.
 var ErrSchemaNewer = migrate.ErrNewer
 
-// MigrateUp brings the database to the newest schema, and the table users to the newest layout, which takes long on a
-// large table but does not stop the copy. On a database that has both already it only reads. After an error the steps
-// before it stay, and the next call goes on from there.
+// MigrateUp brings the database to the newest schema, and the table users to the newest layout, which takes long on a large
+// table but does not stop the copy. On a database that has both already it only reads. After an error, the completed steps
+// stay, and the next call goes on from there.
 func MigrateUp(ctx context.Context, url string) error {
 	return MigrateUpReporting(ctx, url, func(string) {})
 }
 
-// MigrateUpReporting is [MigrateUp], which reports each step of a conversion as it begins, and what subscribers
-// of the database now need.
+// MigrateUpReporting is like [MigrateUp], but calls report as each step of a conversion begins, and with warnings about what
+// logical replication subscribers of the database now need.
 func MigrateUpReporting(ctx context.Context, url string, report func(doing string)) error {
 	s, err := Open(url, Options{})
 	if err != nil {
@@ -31,9 +31,8 @@ func MigrateUpReporting(ctx context.Context, url string, report func(doing strin
 	return s.schema.Up(ctx, report)
 }
 
-// MigrateDown takes back the given number of migrations, at least 1, newest first, and stops
-// at an empty schema. Tables go with everything in them. Nodes that still run would bring the
-// schema up again: stop them first.
+// MigrateDown takes back the given number of migrations, at least 1, newest first, and stops at an empty schema. Tables are
+// dropped with all their rows. Nodes that still run would bring the schema up again: stop them first.
 func MigrateDown(ctx context.Context, url string, steps int) error {
 	if steps < 1 {
 		return fmt.Errorf("migrate down: %d steps: give at least 1", steps)
@@ -58,7 +57,8 @@ func parseForMigration(url string) (*pgx.ConnConfig, error) {
 	return pgurl.Configure(url, Options{}.withDefaults().limits())
 }
 
-// Try returns why nodes could not copy to the database at a URL. It changes nothing.
+// Try checks whether nodes could copy to the database at a URL. It returns nil if they could, and otherwise the obstacle. It
+// changes nothing.
 func Try(ctx context.Context, url string) error {
 	config, err := parseForMigration(url)
 	if err != nil {

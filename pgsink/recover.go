@@ -55,7 +55,7 @@ func (r *run) recoverCursor(ctx context.Context) error {
 	return err
 }
 
-// awaitSeat waits until the cluster owns the database. One that is empty gets its tables first.
+// awaitSeat waits until the cluster owns the database. An empty database gets its tables first.
 func (s *Sink) awaitSeat(ctx context.Context) error {
 	err := s.seat.Await(ctx)
 	if !database.IsSchemaMissing(err) {
@@ -98,19 +98,18 @@ func (r *run) lookForResync(ctx context.Context) error {
 	return r.noteGap(ctx, r.writer.Cursor.Position(), index, `WITH gap AS (`+pglayout.SQLNoteGap+`)`+pglayout.SQLNoteResync)
 }
 
-// errSetBackAgain: this cluster by itself is hardly the cause.
+// errSetBackAgain means that the cursor is beyond the log a second time, which this cluster alone can hardly cause.
 var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard's log once more: another cluster of the same incarnation, "+
 	"such as one on copies of these disks, writes to this database, or it failed over to a standby that lags; see docs/POSTGRES.md", outbox.Err)
 
-// recoverAhead handles a cursor that is ahead of what was acknowledged. Mostly, this leader
-// or one before it could not acknowledge its last flushes. But if the cursor is beyond
-// everything that they can have flushed, the log was set back: its entries up to the cursor,
-// present or future, are not those that PostgreSQL has. Then the cursor goes back to where
-// the two logs part, and no further: what is copied twice would undo what only PostgreSQL still has.
+// recoverAhead handles a cursor that is ahead of what was acknowledged. Mostly, this leader or one before it could not
+// acknowledge its last flushes. But if the cursor is beyond everything that they can have flushed, the log was set back: its
+// entries up to the cursor, present or future, are not the entries that PostgreSQL has. Then the cursor goes back to where the
+// two logs part, and no further: what is copied twice would undo what only PostgreSQL still has.
 func (r *run) recoverAhead(ctx context.Context) error {
 	aside := r.writer.Cursor.Position().Aside
-	// Asked after the cursor was read: so a leader that has been deposed without knowing it
-	// gets an error, and does not take the next leader's cursor for one beyond the log.
+	// Asked after the cursor was read: so a leader that has been deposed without knowing it gets an error, and does not take
+	// the next leader's cursor for a cursor beyond the log.
 	reach, err := r.outbox.Reach(ctx)
 	if aside.AwaitsParents() { // that job is in no log
 		reach = max(reach, pglayout.ParentsEntry)

@@ -6,14 +6,15 @@ import (
 	"headcount/pgsink/internal/readback"
 )
 
-// Remains is what a database tells of a cluster whose nodes and backups are lost.
+// Remains is what a database still knows about a cluster whose nodes and backups are lost.
 type Remains struct {
-	Incarnation  string   // of the cluster that has copied last
-	HashKey      [16]byte // under which the most users are suppressed; zero if none is
-	Suppressions int64    // how many those are
+	Incarnation  string   // the incarnation of the cluster that copied last
+	HashKey      [16]byte // the key under which the most users are suppressed; zero if no user is suppressed
+	Suppressions int64    // the number of users suppressed under HashKey
 }
 
-// ReadRemains returns those in the database at a URL. It changes nothing.
+// ReadRemains reads the [Remains] from the database at a URL. It returns an error if no cluster has copied to that database.
+// It changes nothing.
 func ReadRemains(ctx context.Context, url string) (r Remains, err error) {
 	config, err := parseForMigration(url)
 	if err != nil {

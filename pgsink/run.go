@@ -20,7 +20,7 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// upkeepShard is that whose leader does the upkeep, so that one node at a time does.
+// upkeepShard is the shard whose leader does the upkeep, so that only one node does it at a time.
 const upkeepShard = 0
 
 // run copies one outbox for as long as one leadership lasts. It is a series of sessions.
@@ -36,11 +36,10 @@ type run struct {
 	failures failures
 }
 
-// Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading
-// the shard. It then returns nil, after its goroutines; a flush in flight is cut off, and
-// the next leader finds out what became of it. No failure of PostgreSQL or of the outbox
-// makes it return; it returns an error for a Stream that cannot have a cursor. forks are those of a
-// cluster that was restored, the latest first.
+// Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading the shard. It then returns nil,
+// after its goroutines; a flush in flight is cut off, and the next leader finds out what became of it. No failure of
+// PostgreSQL or of the outbox makes it return; the only error is for an invalid Stream. For a restored cluster, forks lists
+// where the log diverged from earlier clusters, the latest first.
 func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) error {
 	if err := st.check(); err != nil {
 		return fmt.Errorf("copy to PostgreSQL: %w", err)
@@ -95,14 +94,14 @@ func (r *run) committed(f writer.Flush, refused int, took time.Duration) {
 	r.works()
 }
 
-// failures are those of the sessions since the copy last worked. Only the goroutine that may write uses them.
+// failures records the failed sessions since the copy last worked. Only the goroutine that may write uses it.
 type failures struct {
 	backoff       retry.Backoff
 	count         int
 	since, logged time.Time
 
 	// The jobs are stuck after two failures without progress. The copy then counts as failing, although other writes succeed.
-	job   uint64 // the entry of the last that has failed
+	job   uint64 // the entry of the last job that has failed
 	stuck bool
 }
 
@@ -129,7 +128,7 @@ func (r *run) jobProgressed(entry uint64) {
 	}
 }
 
-// fail draws the conclusions from a session's end. It logs a lasting failure once a minute.
+// fail records why a session ended, and prepares for the next session. It logs a lasting failure once a minute.
 func (r *run) fail(err error) {
 	if errors.Is(err, writer.ErrFenced) || errors.Is(err, outbox.ErrTrimmed) || pglayout.LacksSeat(err) { // the next session waits for a seat
 		r.sink.stats.fenced.Inc()

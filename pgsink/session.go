@@ -37,7 +37,8 @@ const (
 	stateJobs                // change large segments
 )
 
-// work is a state with what that needs. Slices do not keep their batch, so the garbage collector need not scan it.
+// work is a state with the data that the state needs. Slices do not keep their batch, so the garbage collector need not scan
+// it.
 type work struct {
 	state      state
 	batch      batch.Batch
@@ -48,7 +49,7 @@ type work struct {
 // firstIdleCheck comes sooner than later ones: after a failure it shows, where nothing is left to flush, that PostgreSQL works again.
 const firstIdleCheck = time.Second
 
-// runSession never returns nil.
+// runSession recovers the cursor, and copies until the first failure. It never returns nil.
 func (r *run) runSession(ctx context.Context) error {
 	if err := r.recoverCursor(ctx); err != nil {
 		return err
@@ -191,10 +192,9 @@ func (s *session) checkCursor(ctx context.Context) error {
 	return nil
 }
 
-// linger is the time from one small flush of a shard to the next. A transaction costs PostgreSQL as much as a hundred
-// rows, so a node that leads many shards makes about as many as one that leads a single shard.
-// It is longer after a replacement by an import, which may have many: a small
-// draft is not written at all if its replacement is in the same batch.
+// linger is the time from one small flush of a shard to the next. A transaction costs PostgreSQL as much as a hundred rows, so
+// a node that leads many shards makes about as many transactions as a node that leads a single shard. It is longer after a
+// replacement by an import, which may have many: a small draft is not written at all if its replacement is in the same batch.
 func (s *Sink) linger(last batch.Batch) time.Duration {
 	const perShard, lingerMax, forDrafts = 50 * time.Millisecond, 250 * time.Millisecond, 6
 	linger := min(time.Duration(s.stats.running()-1)*perShard, lingerMax)
@@ -204,7 +204,8 @@ func (s *Sink) linger(last batch.Batch) time.Duration {
 	return linger
 }
 
-// keepsSuppressions migrates the database for them, unless older nodes could not copy to it then.
+// keepsSuppressions reports whether the database stores suppressions. It migrates the database for that, unless older nodes
+// could then no longer copy to it.
 func (r *run) keepsSuppressions(ctx context.Context) (bool, error) {
 	if _, lacksKey := r.outbox.(plainOutbox); lacksKey {
 		return false, nil

@@ -20,7 +20,7 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// Options of [Open]. Zero values stand for the defaults.
+// Options configures [Open]. Zero values stand for the defaults.
 type Options struct {
 	Logger *slog.Logger // nil: silence
 
@@ -28,22 +28,23 @@ type Options struct {
 	// opened when they are needed; further Runs share them. Default 16.
 	Shards int
 
-	// Connections is how many the Runs divide among themselves to catch up. Each has at least
-	// one. Default 4, and at most Shards.
+	// Connections is the number of connections that the Runs divide among themselves to catch up. Each Run has at least one.
+	// Default 4, and at most Shards.
 	Connections int
 
-	// Budget bounds the connections further, together with the node's others. It may be nil.
+	// Budget bounds the connections further, together with the node's other pools. It may be nil.
 	Budget *pgurl.Budget
 
 	// FlushRowsMax bounds the rows that a Run writes at once, unless a single entry has more. Default 100,000.
 	FlushRowsMax int
 
-	// An acknowledgement is one Raft entry, so it covers many flushes: one at most every
-	// AckInterval, or earlier after AckRows rows. Defaults 200 ms and 50,000.
+	// AckInterval and AckRows pace the acknowledgements. Each is one Raft entry, so it covers many flushes: at most one is
+	// sent per AckInterval, or earlier after AckRows rows. Defaults 200 ms and 50,000.
 	AckInterval time.Duration
 	AckRows     int
 
-	// Dir takes the members of large segments while they are compared. If it is empty, the system's temporary directory does.
+	// Dir is the directory for the members of large segments while they are compared. Default: the system's temporary
+	// directory.
 	Dir string
 
 	// Rows that expired longer ago than Retention are deleted; 0: never. The leader of shard 0
@@ -55,21 +56,22 @@ type Options struct {
 	// ChangesKeep is how long the feed keeps its events. Default 7 days.
 	ChangesKeep time.Duration
 
-	// How often the cursor is written while there is nothing to flush, to see that PostgreSQL works. Default 1 min.
+	// IdleCheck is how often the cursor is written while there is nothing to flush, to check that PostgreSQL works.
+	// Default 1 min.
 	IdleCheck time.Duration
 
-	// How often [Sink.WatchLosses] asks PostgreSQL. Default 5 s.
+	// LossesEvery is how often [Sink.WatchLosses] asks PostgreSQL. Default 5 s.
 	LossesEvery time.Duration
 
-	// Limits. connect_timeout, lock_timeout and statement_timeout in the URL override them.
+	// The time limits for PostgreSQL. connect_timeout, lock_timeout and statement_timeout in the URL override them.
 	ConnectTimeout   time.Duration // default 5 s
 	LockTimeout      time.Duration // default 10 s
 	StatementTimeout time.Duration // default 30 s; a round trip may take twice as long
 
-	// Wait after a failure. Defaults 50 ms, doubling up to 5 s.
+	// BackoffMin and BackoffMax bound the wait after a failure, which doubles each time. Defaults 50 ms and 5 s.
 	BackoffMin, BackoffMax time.Duration
 
-	pieceRows int // of a round trip. Tests lower it, so that small flushes take the routes of large ones
+	pieceRows int // of a round trip. Tests lower it, so that small flushes take the routes of large flushes
 }
 
 func (o Options) withDefaults() Options {
@@ -107,7 +109,7 @@ func fill[T int | time.Duration](value *T, otherwise T) {
 	}
 }
 
-// Sink writes to one PostgreSQL database.
+// Sink copies the outboxes of a node's shards to one PostgreSQL database. It is safe for concurrent use.
 type Sink struct {
 	o        Options
 	db       database.DB
@@ -122,8 +124,8 @@ type Sink struct {
 	losses   atomic.Pointer[lossesReading] // the last one
 }
 
-// Open parses the URL and prepares the connections; it makes none, so PostgreSQL need not
-// be up. The error does not repeat the URL's password. The caller closes the Sink.
+// Open returns a Sink for the database at a URL. It does not connect, so PostgreSQL need not be up. An error does not repeat
+// the URL's password. The caller must close the Sink.
 func Open(url string, o Options) (*Sink, error) {
 	o = o.withDefaults()
 	s := &Sink{o: o}
@@ -178,11 +180,12 @@ func (s *Sink) Close() {
 // Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
 func (s *Sink) Feed() *feed.Feed { return s.feed }
 
-// Seat returns what keeps a second cluster out of the Sink's database, once a node has been given it.
+// Seat returns the keeper of the seat, which keeps a second cluster out of the Sink's database once a node has been given the
+// keeper.
 func (s *Sink) Seat() *seat.Keeper { return s.seat }
 
 // Database returns the Sink's database for reading back what was copied to it.
 func (s *Sink) Database() resync.Database { return readback.Reader{DB: s.db, Schema: s.schema} }
 
-// Explain adds the remedy to an error that a pooler causes.
+// Explain adds the remedy to an error that a connection pooler causes. It returns any other error, and nil, unchanged.
 func Explain(err error) error { return database.Explain(err) }

@@ -12,44 +12,44 @@ import (
 
 // Status is what a Sink has done and seen since it was opened.
 type Status struct {
-	Reachable   bool      `json:"reachable"` // false while PostgreSQL does not answer a Run
-	LastError   string    `json:"lastError,omitempty"`
+	Reachable   bool      `json:"reachable"`           // false while PostgreSQL does not answer a Run
+	LastError   string    `json:"lastError,omitempty"` // the error that last ended a session, in one line
 	LastErrorAt time.Time `json:"lastErrorAt,omitzero"`
-	RowsFlushed uint64    `json:"rowsFlushed"` // outbox rows whose effect is in PostgreSQL
-	Flushes     uint64    `json:"flushes"`
-	Errors      uint64    `json:"errors"`      // sessions that ended with an error; being fenced is none
-	Fenced      uint64    `json:"fenced"`      // sessions that ended because another leader flushed
-	Quarantined uint64    `json:"quarantined"` // rows PostgreSQL refused
-	LastFlush   time.Time `json:"lastFlush,omitzero"`
+	RowsFlushed uint64    `json:"rowsFlushed"`        // outbox rows whose effect is in PostgreSQL
+	Flushes     uint64    `json:"flushes"`            // committed flushes
+	Errors      uint64    `json:"errors"`             // sessions that ended with an error; being fenced does not count
+	Fenced      uint64    `json:"fenced"`             // sessions that ended because another leader flushed
+	Quarantined uint64    `json:"quarantined"`        // rows PostgreSQL refused
+	LastFlush   time.Time `json:"lastFlush,omitzero"` // the time of the last flush; zero: none
 
 	Streams []StreamStatus `json:"streams"` // sorted by incarnation and shard
 }
 
-// StreamStatus is about one shard that this node has led.
+// StreamStatus describes the copy of one shard that this node leads or has led.
 type StreamStatus struct {
 	Incarnation string `json:"incarnation"`
 	Shard       uint32 `json:"shard"`
-	Copying     bool   `json:"copying"`           // now: this node leads the shard
-	Failure     string `json:"failure,omitempty"` // why its users wait in the outbox; only while Copying
-	Cursor      uint64 `json:"cursor"`            // the last one this node saw or wrote
-	Gap         *Gap   `json:"gap,omitempty"`
-	Ahead       *Gap   `json:"ahead,omitempty"` // entries that PostgreSQL has and the cluster lacks
+	Copying     bool   `json:"copying"`           // this node leads the shard now
+	Failure     string `json:"failure,omitempty"` // why the shard's writes wait in the outbox; only while Copying
+	Cursor      uint64 `json:"cursor"`            // the last cursor that this node read or wrote
+	Gap         *Gap   `json:"gap,omitempty"`     // entries that PostgreSQL lacks and no outbox has
+	Ahead       *Gap   `json:"ahead,omitempty"`   // entries that PostgreSQL has and the cluster lacks
 
-	AheadAt time.Time `json:"-"` // when the last of those were found
+	AheadAt time.Time `json:"-"` // when entries of Ahead were last found
 }
 
-// Gap is the entries after From, up to To, that one side lacks although the other has or had
-// them: as Gap PostgreSQL, which was set back or replaced, and as Ahead the cluster, whose nodes
-// were. Of several gaps From is the lowest and To the highest.
+// Gap is a range of log entries, after From and up to To, that one side lacks. In [StreamStatus.Gap] PostgreSQL lacks them,
+// because it was set back or replaced. In [StreamStatus.Ahead] the cluster lacks them, because its nodes were set back.
+// Several gaps are merged into one, from the lowest From to the highest To.
 type Gap struct {
 	From uint64 `json:"from"`
 	To   uint64 `json:"to"`
 }
 
-// Status may be called at any time.
+// Status returns a snapshot of the Sink's counters and streams. It does not ask PostgreSQL.
 func (s *Sink) Status() Status { return s.stats.status() }
 
-// Failure says why the users of a shard that this node leads wait in the outbox, if they do.
+// Failure returns why the copy of a shard that this node leads is failing, or "" if it is not failing.
 func (s *Sink) Failure(shard uint32) string {
 	status := s.Status()
 	for _, stream := range status.Streams {
@@ -64,7 +64,7 @@ func (s *Sink) Failure(shard uint32) string {
 	return ""
 }
 
-// Wait says what holds up the copy of a shard that this node leads although nothing has failed, if anything does.
+// Wait returns what holds up the copy of a shard that this node leads although nothing has failed, or "" if nothing does.
 func (s *Sink) Wait(shard uint32) string {
 	s.stats.Lock()
 	defer s.stats.Unlock()
@@ -84,7 +84,8 @@ func (s *Sink) Wait(shard uint32) string {
 // that is done, and on all nodes but the leader of shard 0.
 func (s *Sink) Conversion() string { return s.schema.Conversion() }
 
-// UpkeepFailures names the deletions in the background that fail, each with its error. Only the leader of shard 0 has any.
+// UpkeepFailures names the deletions in the background that fail, each with its error. The list is empty on all nodes but the
+// leader of shard 0.
 func (s *Sink) UpkeepFailures() []string { return s.upkeep.Failures() }
 
 // WriteMetrics writes the headcount_postgres_* metrics in Prometheus' text form.

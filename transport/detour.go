@@ -20,7 +20,7 @@ const (
 	surveyPause     = time.Second
 	relaysPerSurvey = 3
 	probesToLeave   = 2 // missed in a row, since leaving a relay aborts the snapshots that it carries
-	probesToReturn  = 3 // direct ones in a row, so that a flapping link stays unused
+	probesToReturn  = 3 // direct probes answered in a row, so that a flapping link stays unused
 )
 
 // Why a way is left.
@@ -38,15 +38,14 @@ type way struct {
 
 // link is what this node knows about reaching another. [Transport.mu] guards it.
 //
-// Dials do not search: each takes the link's way, and one that fails or waits has the link watched.
-// The watcher alone probes and changes the way. So a dead node costs relaysPerSurvey probes per
-// surveyPause, however many groups dial it.
+// Dials do not search: each takes the link's way, and a dial that fails or is slow starts a watcher for the link. The watcher
+// alone probes and changes the way. So a dead node costs relaysPerSurvey probes per surveyPause, however many groups dial it.
 type link struct {
 	way     *way
 	watched bool
 }
 
-// Detours returns the relay of each node that is now reached through one.
+// Detours returns a new map from the ID of each node that is now reached through a relay to the ID of that relay.
 func (t *Transport) Detours() map[string]string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +73,7 @@ func (t *Transport) wayTo(node string) *way {
 	return t.mu.links[node].way
 }
 
-// suspect has the link to a node watched, unless it is.
+// suspect starts a watcher for the link to a node, unless the link has a watcher already.
 func (t *Transport) suspect(node string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,9 +112,9 @@ func (t *Transport) watch(node string, l *link) {
 	}
 }
 
-// survey finds a relay through which a node answers, the current one if it can. If there is one,
-// it reports whether the node also answers directly. That is asked last, or a node that has just
-// started or resumed would be taken for one behind a cut link.
+// survey finds a relay through which a node answers, the current one if it can. If there is such a relay, survey reports
+// whether the node also answers directly. The direct way is probed last, or a node that has just started or resumed would be
+// taken for a node behind a cut link.
 func (t *Transport) survey(node, current string) (relay string, direct bool) {
 	var took time.Duration
 	for missed := 0; current != "" && relay == "" && missed < probesToLeave; missed++ {

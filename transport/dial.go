@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// To returns an address at which only this node answers. Another node may get a node's old address,
-// and must not vote for both.
+// To returns an address of the form node@address, at which only the named node accepts a connection. Another node may get a
+// node's old address, and must not vote for both.
 func To(node, address string) string { return node + "@" + address }
 
-// dial connects to a peer, whose address may be one of [To], and introduces itself, until ctx
-// ends or timeout has passed. It returns the way that the connection takes.
+// dial connects to a peer, whose address may come from [To], and introduces itself, until ctx ends or timeout has passed. It
+// returns the way that the connection takes.
 func (t *Transport) dial(ctx context.Context, to string, h header, timeout time.Duration) (net.Conn, *way, error) {
 	if before := t.config.BeforeStream; before != nil && h.isRaft() {
 		limited, cancel := context.WithTimeout(ctx, timeout)

@@ -18,16 +18,17 @@ const (
 	busyFlushes  = 16
 )
 
-// writeTimeMin is what a write gets although its request is due: if it fails, so do all on the connection.
+// writeTimeMin is the least time that a write gets, even past its request's deadline: a failed write fails all requests on the
+// connection.
 const writeTimeMin = 250 * time.Millisecond
 
-// frameWriter writes the frames of many goroutines to a connection. Whoever gets an error closes that.
+// frameWriter writes the frames of many goroutines to a connection. A goroutine that gets an error must close the connection.
 type frameWriter struct {
 	conn net.Conn
 
 	mu       sync.Mutex
 	buf      *bufio.Writer
-	flushing bool // somebody is about to
+	flushing bool // a goroutine is about to flush
 	busyFor  int  // flushes
 }
 
@@ -35,7 +36,7 @@ func newFrameWriter(conn net.Conn) *frameWriter {
 	return &frameWriter{conn: conn, buf: bufio.NewWriterSize(conn, 64<<10)}
 }
 
-// write sends a frame, until a deadline. open is how many requests the connection has open. On a busy one it yields
+// write sends a frame, until a deadline. open is how many requests the connection has open. On a busy connection, write yields
 // first, and the frames that come meanwhile share its system call.
 func (w *frameWriter) write(until time.Time, open int, id uint64, kind byte, payload []byte) error {
 	w.mu.Lock()

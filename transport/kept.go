@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// callerDial is a connection being made, for everyone who waits for one to that peer.
+// callerDial is a connection being made, for everyone who waits for a connection to that peer.
 type callerDial struct {
 	done   chan struct{} // closed when what follows is set
 	caller *caller
@@ -74,8 +74,8 @@ func (t *Transport) keepCaller(to route, d *callerDial) {
 	d.caller.close(d.caller.drain(open, w))
 }
 
-// awaitRetirement returns when the connection is to get no more requests. An idle one is retired
-// before the peer's idleMax, whose end could cross with a request.
+// awaitRetirement returns when the connection is to get no more requests. An idle connection is retired before the peer's
+// idleMax, whose end could cross with a request.
 func (c *caller) awaitRetirement(open context.Context, w *way) {
 	for {
 		before, _ := c.requests()

@@ -15,14 +15,14 @@ import (
 	"headcount/internal/wait"
 )
 
-// Kind says what a request asks for.
+// Kind is the type of a request. It selects the [Handler] on the peer.
 type Kind uint8
 
 // KindRaft is the first of the kinds, up to 127, that carry Raft's messages. They have a connection of their
 // own, which is checked like a Raft stream.
 const KindRaft Kind = 32
 
-// kindRaftEnd is the first of the kinds that are ordinary ones again.
+// kindRaftEnd is the first of the ordinary kinds above Raft's.
 const kindRaftEnd Kind = 128
 
 func (k Kind) carriedBy() byte {
@@ -38,13 +38,14 @@ type route struct {
 	carries byte
 }
 
-// Handler answers the requests of one kind. payload is the handler's to keep. ctx
-// ends with the connection or the transport, and see [Transport.MakeCancelable].
+// Handler answers the requests of one kind, and is called from many goroutines at once. The handler may keep payload. Its
+// error reaches the caller as a [*RemoteError]. ctx ends with the connection or the transport, or when the caller gives up a
+// kind passed to [Transport.MakeCancelable].
 type Handler func(ctx context.Context, payload []byte) (reply []byte, err error)
 
 // Bounds of requests.
 const (
-	RequestBytesMax  = 16 << 20 // payload of a request or of a reply
+	RequestBytesMax  = 16 << 20 // the largest payload of a request or a reply
 	requestsPerConn  = 256      // handled at once for one peer; more wait in its socket
 	idleHandlersMax  = 8        // goroutines that wait for the next requests of one peer
 	writeTimeout     = 2 * time.Second
@@ -57,34 +58,37 @@ const (
 	silenceMax = 900 * time.Millisecond
 )
 
-// outcomeOK stands where a request has its kind, in the reply to one that has succeeded. Any other outcome is the
+// outcomeOK stands where a request has its kind, in the reply to a request that has succeeded. Any other outcome is the
 // [RemoteError.Kind].
 const outcomeOK = 0
 
-// The failures of a request. See the package documentation.
+// The failures of a request. Match them with [errors.Is].
 var (
+	// ErrNotSent means that the peer has not seen the request.
 	ErrNotSent = errors.New("request not sent")
+	// ErrNoReply means that no reply came, so the peer may have carried the request out.
 	ErrNoReply = errors.New("no reply to the request")
 )
 
-// RemoteError is a failure that the peer's handler reported. A handler chooses the kind by returning a *RemoteError.
-// The kind of a wrapped one is not passed on.
+// RemoteError is a failure that the peer's handler reported. A handler chooses the kind by returning a *RemoteError. The kind
+// of a wrapped RemoteError is not passed on.
 type RemoteError struct {
 	Text string           // for people
 	Kind errcode.PeerKind // for programs
 }
 
+// Error returns the text of the peer's error.
 func (e *RemoteError) Error() string { return e.Text }
 
-// Handle registers the handler of a kind. Register before [Transport.Serve].
+// Handle registers the handler for a kind of request, replacing any earlier handler. Call it before [Transport.Serve].
 func (t *Transport) Handle(kind Kind, h Handler) {
 	t.mu.Lock()
 	t.mu.handlers[kind] = h
 	t.mu.Unlock()
 }
 
-// Call sends a request to the node at address, which may be one of [To], and waits for its
-// reply, until ctx ends. payload is not kept.
+// Call sends a request to the node at address, which may come from [To], and waits for the reply until ctx ends. An error
+// matches [ErrNotSent] or [ErrNoReply], or is a [*RemoteError]. Call never retries, and does not keep payload.
 func (t *Transport) Call(ctx context.Context, address string, kind Kind, payload []byte) ([]byte, error) {
 	if due, ok := ctx.Deadline(); ok && time.Until(due) <= 0 {
 		return nil, fmt.Errorf("%w: %w", ErrNotSent, context.DeadlineExceeded)

@@ -24,8 +24,8 @@ type StreamLayer struct {
 
 var _ raft.StreamLayer = (*StreamLayer)(nil)
 
-// Group opens the streams of one group. A group is opened once; until then, and
-// after it was closed, streams to it are refused.
+// Group opens the stream layer of a Raft group. It returns an error if the group is open already. Streams to a group that is
+// not open are refused.
 func (t *Transport) Group(group uint32) (*StreamLayer, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -57,7 +57,8 @@ func (s *StreamLayer) deliver(conn net.Conn) {
 	}
 }
 
-// Accept implements [net.Listener].
+// Accept implements [net.Listener]: it waits for the group's next incoming stream. It returns [net.ErrClosed] once the layer
+// or the transport is closed.
 func (s *StreamLayer) Accept() (net.Conn, error) {
 	select {
 	case conn := <-s.incoming:
@@ -69,8 +70,7 @@ func (s *StreamLayer) Accept() (net.Conn, error) {
 	}
 }
 
-// Close implements [net.Listener]: no stream is accepted any more. Those that
-// were are Raft's.
+// Close implements [net.Listener]: the layer accepts no more streams. Streams that were accepted stay open, for Raft to close.
 func (s *StreamLayer) Close() error {
 	s.closeOnce.Do(func() {
 		close(s.closed)
@@ -81,15 +81,15 @@ func (s *StreamLayer) Close() error {
 	return nil
 }
 
-// Addr implements [net.Listener].
+// Addr implements [net.Listener]: it returns the address of the transport's listener.
 func (s *StreamLayer) Addr() net.Addr { return s.transport.config.Listener.Addr() }
 
-// Dial implements [raft.StreamLayer], for an address of [To].
+// Dial implements [raft.StreamLayer]: it opens a stream to the same group on another node. The address must come from [To].
 func (s *StreamLayer) Dial(to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	return s.DialContext(s.transport.ctx, to, timeout)
 }
 
-// DialContext is Dial until ctx ends.
+// DialContext is like [StreamLayer.Dial], but also gives up when ctx ends.
 func (s *StreamLayer) DialContext(ctx context.Context, to raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
 	select {
 	case <-s.closed:

@@ -11,15 +11,17 @@ import (
 	"time"
 )
 
-// Config is what a transport needs.
+// Config configures [New]. Listener and Logger are required, and so are InstanceOf and AcceptUnaddressed if the transport
+// carries Raft's traffic.
 type Config struct {
-	Cluster  string // the cluster's name, at most 255 bytes
-	Node     string // this node's ID, at most 255 bytes
-	Instance Instance
-	Listener net.Listener
+	Cluster  string       // the cluster's name, at most 255 bytes
+	Node     string       // this node's ID, at most 255 bytes
+	Instance Instance     // identifies this node's data directory
+	Listener net.Listener // accepts the peers' connections; [Transport.Close] closes it
 	// Dial connects to a peer's address. nil means plain TCP.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Secure puts TLS on a connection that was dialled to a node, or to any if node is "". nil: none.
+	// Secure starts TLS on a dialled connection. node is the ID that the peer must have, or "" if any node will do. nil: no
+	// TLS.
 	Secure func(ctx context.Context, conn net.Conn, node string) (net.Conn, error)
 	// InstanceOf says which instance a node must have, or zero when that is not
 	// known (yet).
@@ -28,18 +30,18 @@ type Config struct {
 	// does not know this node's instance. A node with nothing on disk must not:
 	// it may have lost what made it a voter.
 	AcceptUnaddressed func() bool
-	// BeforeStream is called before a Raft stream to an address of [To] is opened, which its error
-	// prevents. nil: nothing is.
+	// BeforeStream is called before a Raft connection to an address of [To] is opened. If it returns an error, the dial fails
+	// with that error. It may be nil.
 	BeforeStream func(ctx context.Context, to string) error
-	// AddressOf returns the peer address of a member of the cluster. Only connections to members are
-	// relayed, by this node or for it. nil: none is.
+	// AddressOf returns the peer address of a member of the cluster. Only connections to members are relayed, by this node or
+	// for it. nil: no connection is relayed.
 	AddressOf func(node string) (address string, ok bool)
 	// Relays lists, in a new slice, the members that may be asked to relay. nil: this node takes no detours.
 	Relays func() []string
 	Logger *slog.Logger
 }
 
-// Transport is a node's peer port.
+// Transport is a node's port for its peers. It is safe for concurrent use.
 type Transport struct {
 	config Config
 	ctx    context.Context
@@ -87,19 +89,20 @@ func New(c Config) *Transport {
 	return t
 }
 
-// Serve begins to accept connections, in the background. Register the handlers
-// before.
+// Serve begins to accept requests and Raft streams, in the background. Register the handlers first. Call Serve only once.
 func (t *Transport) Serve() {
 	close(t.raft)
 	t.ServeRequests()
 }
 
-// ServeRequests does the same, if it is called before, but Raft streams wait until [Transport.Serve].
+// ServeRequests begins to accept connections before [Transport.Serve] is called. Ordinary requests are served at once, while
+// Raft's connections wait for Serve.
 func (t *Transport) ServeRequests() {
 	t.accept.Do(func() { t.done.Go(t.acceptLoop) })
 }
 
-// Close ends everything and waits for it.
+// Close closes the listener and the transport's connections, and waits for its goroutines. Streams that were handed to Raft
+// are Raft's to close. Close returns the error from closing the listener.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.mu.closed = true
@@ -140,7 +143,7 @@ func (t *Transport) acceptLoop() {
 	}
 }
 
-// track has a connection closed with the transport.
+// track registers a connection to be closed with the transport. It returns false if the transport is closed already.
 func (t *Transport) track(conn net.Conn) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

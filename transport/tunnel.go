@@ -20,7 +20,7 @@ const (
 	tunnelBufferBytes = 32 << 10 // for each direction
 )
 
-// errPortClosed is a relay's refusal when the target's host refuses it.
+// errPortClosed is a relay's refusal when the target's host refuses the relay's connection.
 const errPortClosed refusal = legacy.PortClosed
 
 // openTunnel returns a connection whose bytes a relay passes to and from a node's peer port.
@@ -92,7 +92,7 @@ func pass(to, from net.Conn) {
 	for {
 		// Traffic in either direction keeps both open: a snapshot is answered only at its end.
 		until := time.Now().Add(idleMax)
-		_, _ = from.SetDeadline(until), to.SetDeadline(until) // on a closed one, what follows fails too
+		_, _ = from.SetDeadline(until), to.SetDeadline(until) // on a closed connection, what follows fails too
 		n, err := from.Read(buf)
 		if isAborted(from) { // a relay that was paused must not deliver what has been given up since
 			err = syscall.ECONNRESET

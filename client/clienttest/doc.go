@@ -1,6 +1,6 @@
-// Package clienttest serves Headcount's HTTP API from a plain map, for the tests of
-// its clients. It is one node with one shard, and nothing of it survives.
+// Package clienttest serves Headcount's HTTP API from a plain map, for the tests of its clients. The server acts as one node
+// with one shard, and stores nothing on disk.
 //
-// The status of a write, the order of the counts and the shape of the replies are
-// the API's, but problems and rejections have no code, as before release 0.7.0. Faults are asked for with [Server.FailNext].
+// Write statuses, the order of counts and the shape of replies match the real API, but problems and rejections have no code,
+// as before release 0.7.0. Inject faults with [Server.FailNext].
 package clienttest

@@ -10,18 +10,18 @@ import (
 	"time"
 )
 
-// Fault is what happens to a request instead of a reply.
+// Fault describes a failure that replaces the normal reply to one request.
 type Fault struct {
-	Status     int    // of the problem reply; 0: the connection is cut
-	Detail     string // of the problem reply
-	RetryAfter string // header; "" for none
+	Status     int    // the HTTP status of the reply; 0: the connection is cut
+	Detail     string // the detail of the problem document
+	RetryAfter string // the header Retry-After; "": none
 	Applied    bool   // the write takes effect before the fault
 	Proxy      bool   // the reply is a proxy's: Detail as plain text
 }
 
-// Server answers the API at URL until the test ends.
+// Server is a fake node that serves the API until the test ends. It is safe for concurrent use.
 type Server struct {
-	URL string
+	URL string // the base URL, for client.New
 
 	mu struct {
 		sync.Mutex
@@ -41,7 +41,7 @@ type order struct {
 	removes bool
 }
 
-// New starts a server with nobody in any segment.
+// New starts a server without any memberships. The test's cleanup stops it.
 func New(t testing.TB) *Server {
 	s := &Server{}
 	s.mu.memberships, s.mu.orders = map[membership]int64{}, map[membership]order{}
@@ -72,7 +72,7 @@ func New(t testing.TB) *Server {
 	return s
 }
 
-// FailNext puts a fault in the way of the next requests, one each.
+// FailNext queues faults for the next requests, one fault per request.
 func (s *Server) FailNext(faults ...Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -86,7 +86,7 @@ func (s *Server) Requests() []*http.Request {
 	return append([]*http.Request(nil), s.mu.seen...)
 }
 
-// Memberships returns how many there are, the expired ones left out.
+// Memberships returns the number of memberships that have not expired.
 func (s *Server) Memberships() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,4 @@
-// Package batch decodes entries of an outbox, and computes the rows that they come to. It does no I/O.
+// Package batch decodes entries of an outbox, and computes the rows that result from them. It does no I/O.
 package batch
 
 import (
@@ -21,21 +21,21 @@ type Batch struct {
 type Entry struct {
 	Index   uint64
 	Time    int64
-	rows    int // that it has in the outbox
-	records int // that it has in the batch
+	rows    int // the entry's rows in the outbox
+	records int // the entry's records in the batch
 	steps   []feed.Step
-	changes []Change // that were expanded or given up
+	changes []Change // the changes that were expanded or given up
 }
 
-// Change is that of a whole segment.
+// Change is the emptying or the replacement of a whole segment.
 type Change struct {
 	Title  string
 	Entry  uint64
-	Number uint64 // of the replacement, if it is one
-	Midway bool   // only a part of it is done
+	Number uint64 // the replacement's number, if the change is a replacement
+	Midway bool   // only a part of the change is done
 }
 
-// Decode needs a batch with its Indexes. A suppression becomes an erasure with an expiry.
+// Decode decodes an outbox batch, which must have its Indexes. A suppression becomes an erasure with an expiry.
 func Decode(b fsm.OutboxBatch, w feed.Watches) (Batch, error) {
 	decoded := Batch{Records: make([]fsm.Record, 0, b.Rows), Entries: make([]Entry, len(b.Records)), watches: w}
 	for i, data := range b.Records {
@@ -60,7 +60,7 @@ func Decode(b fsm.OutboxBatch, w feed.Watches) (Batch, error) {
 	return decoded, nil
 }
 
-// IsSuppression reports whether a decoded record is one.
+// IsSuppression reports whether a decoded record is a suppression.
 func IsSuppression(r fsm.Record) bool { return r.Op == fsm.OpErase && r.Expiry > 0 }
 
 // IsLift reports whether a record ends a suppression. It changes no membership.
@@ -68,7 +68,7 @@ func IsLift(r fsm.Record) bool { return r.Op == fsm.OpUnsuppress }
 
 var feedOps = [...]feed.Op{fsm.OpPut: feed.Put, fsm.OpDelete: feed.Remove, fsm.OpErase: feed.Erase}
 
-// AppendSteps adds what the feed must know of records, except of those that change whole segments.
+// AppendSteps appends the feed's steps for the records. It skips lifts, and records that change whole segments.
 func AppendSteps(to []feed.Step, w feed.Watches, time int64, records ...fsm.Record) []feed.Step {
 	if w.Revision == 0 {
 		return to
@@ -84,10 +84,10 @@ func AppendSteps(to []feed.Step, w feed.Watches, time int64, records ...fsm.Reco
 // IsEmpty reports whether there is no entry.
 func (b Batch) IsEmpty() bool { return len(b.Entries) == 0 }
 
-// Index is that of the last entry.
+// Index returns the index of the last entry. The batch must not be empty.
 func (b Batch) Index() uint64 { return b.Entries[len(b.Entries)-1].Index }
 
-// OutboxRows counts what the entries have in the outbox.
+// OutboxRows counts the rows that the entries have in the outbox.
 func (b Batch) OutboxRows() (rows int) {
 	for _, e := range b.Entries {
 		rows += e.rows
@@ -103,7 +103,7 @@ func (b Batch) Steps() (all []feed.Step) {
 	return all
 }
 
-// Changes returns those that [Batch.Expand] has turned into records, and those of [Batch.GiveUp].
+// Changes returns the changes of whole segments that [Batch.Expand] has turned into records, or [Batch.GiveUp] has left out.
 func (b Batch) Changes() (all []Change) {
 	for _, e := range b.Entries {
 		all = append(all, e.changes...)
@@ -152,7 +152,7 @@ func (b Batch) All() iter.Seq2[Entry, []fsm.Record] {
 	}
 }
 
-// Filter returns all entries, with the records that are to be kept. keep also gets those that follow in the same entry.
+// Filter returns all entries, with the records that are to be kept. keep also gets the records that follow in the same entry.
 func (b Batch) Filter(keep func(entry uint64, r fsm.Record, later []fsm.Record) bool) Batch {
 	kept := Batch{watches: b.watches}
 	for e, records := range b.All() {

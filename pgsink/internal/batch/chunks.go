@@ -23,7 +23,8 @@ func (f Effect) departures() []Chunk {
 
 func isText(name string) bool { return utf8.ValidString(name) && !strings.ContainsRune(name, 0) }
 
-// ChunkDrafts separates the rows of some drafts from the others. It asks chosen once for each draft.
+// ChunkDrafts turns the rows of the chosen drafts into chunks, and returns the other rows too. It calls chosen once for each
+// draft.
 func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Chunk, others Rows) {
 	counts, byTitle := make(map[string]int), make(map[string]*Rows)
 	for _, title := range r.Segments {
@@ -51,8 +52,8 @@ func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Ch
 	return chunks, others
 }
 
-// FillsDraft reports whether a quarter of a batch or more is of drafts that it does not change whole. As rows of users, which
-// must be deleted again, these would cost more than several connections gain.
+// FillsDraft reports whether at least a quarter of the batch's records belong to drafts that the batch does not empty or
+// replace. Writing those records as rows of users, which must be deleted again, would cost more than several connections gain.
 func (b Batch) FillsDraft() bool {
 	counts := make(map[string]int)
 	for i := range b.Records {

@@ -7,16 +7,17 @@ import (
 	"headcount/internal/pg/feed"
 )
 
-// Segments has expiries by title and ID.
+// Segments maps a segment's title and a user's ID to the membership's expiry.
 type Segments map[string]map[string]int64
 
 // Owns reports whether a user belonged to the shard at an entry.
 type Owns func(entry uint64, id []byte) bool
 
 // Expand replaces the changes of whole segments with deletions and puts of their members, so that they fold like any other
-// records. known has segments as they are before the batch, and is used up.
+// records. known holds the segments as they are before the batch; Expand modifies it.
 //
-// It returns the entries before the first that changes an unknown segment, or would make it add more than recordsMax.
+// The result ends before the first entry that changes an unknown segment, or that would bring the added records above
+// recordsMax.
 func (b Batch) Expand(known Segments, owns Owns, recordsMax int) Batch {
 	x := expansion{segments: known, owns: owns, room: recordsMax, watches: b.watches}
 	expanded := Batch{watches: b.watches, expanded: ChangedSegments(b.Records)}
@@ -56,8 +57,8 @@ type expansion struct {
 
 	watches feed.Watches
 	time    int64       // of the entry that is being added
-	steps   []feed.Step // of the same
-	changes []Change    // likewise
+	steps   []feed.Step // of that entry
+	changes []Change    // of that entry
 }
 
 // addEntry reports whether it could add all of the records. If not, the expansion is of no further use.

@@ -22,8 +22,8 @@ type Effect struct {
 	Deletes Rows
 	Puts    Rows
 
-	Lifts        map[string]bool  // the users whose suppressions end, before those that follow begin
-	Suppressions map[string]int64 // until when, of some of the erased users
+	Lifts        map[string]bool  // the users whose suppressions end, before the Suppressions begin
+	Suppressions map[string]int64 // the end of the suppression, by ID, for some of the erased users
 	Chunks       []Chunk          // for the drafts, in order
 }
 
@@ -99,7 +99,7 @@ type position struct {
 	at     int32
 }
 
-// sortByKey sorts positions by their records' keys, and those of one key in log order.
+// sortByKey sorts positions by their records' keys, and the positions of one key in log order.
 func sortByKey(records []fsm.Record, live []position) {
 	if len(live) == 0 {
 		return
@@ -155,7 +155,8 @@ func (f *Effect) addKey(records []fsm.Record, history []position) {
 // Len counts the rows.
 func (f Effect) Len() int { return f.Erases.Len() + f.Deletes.Len() + f.Puts.Len() }
 
-// InOrder lists what is to be done, in the order in which it must be.
+// InOrder returns the erasures, the deletions and the puts, in the order in which they must be written. Empty groups are left
+// out.
 func (f Effect) InOrder() []Rows {
 	return slices.DeleteFunc([]Rows{f.Erases, f.Deletes, f.Puts}, func(r Rows) bool { return r.Len() == 0 })
 }

@@ -6,8 +6,8 @@ import (
 	"headcount/fsm"
 )
 
-// Rows are of one op, by column, as PostgreSQL takes them. A key occurs once, because PostgreSQL refuses an upsert that
-// meets a row twice.
+// Rows holds rows of one operation by column, as PostgreSQL takes them. A key occurs once, because PostgreSQL refuses an
+// upsert that meets a row twice.
 type Rows struct {
 	Op       fsm.Op
 	IDs      []string
@@ -22,7 +22,7 @@ func (r Rows) Len() int { return len(r.IDs) }
 // Key names a membership, or without a segment the erasure of a user.
 type Key struct{ ID, Segment string }
 
-// Key returns that of row i.
+// Key returns the key of row i.
 func (r Rows) Key(i int) Key {
 	if r.Op == fsm.OpErase {
 		return Key{ID: r.IDs[i]}

@@ -20,8 +20,8 @@ func (b Batch) fold() Slice {
 	return Slice{Index: b.Index(), OutboxRows: b.OutboxRows(), Effect: Fold(b.Records), Steps: b.Steps(), Changes: b.Changes()}
 }
 
-// Slices cuts a batch without changes of whole segments into up to n slices of about the same size. It returns a single
-// one if that has fewer rows than the slices would write one after the other. now is the cluster's time.
+// Slices cuts a batch without changes of whole segments into up to n slices of about the same size. It returns a single slice
+// if that slice has fewer rows than the slices would write one after the other. now is the cluster's time.
 func (b Batch) Slices(n int, now int64) []Slice {
 	if n == 1 {
 		return []Slice{b.fold()}
@@ -45,9 +45,9 @@ func (b Batch) Slices(n int, now int64) []Slice {
 	return all
 }
 
-// foldRenewals merges each put into the one before it of the same membership, unless that has expired or was removed
-// in between. A membership that recurs is then written once, by the first slice that has it. Its row may thus get a later
-// expiry ahead of the cursor, which gives no event, alters no list, and does no harm if it is done again.
+// foldRenewals merges each put into the previous put of the same membership, unless that put has expired or was removed in
+// between. A membership that recurs is then written once, by the first slice that has it. Its row may thus get a later expiry
+// ahead of the cursor, which gives no event, alters no list, and does no harm if it is done again.
 func (b Batch) foldRenewals(now int64) Batch {
 	folded := Batch{Records: make([]fsm.Record, 0, len(b.Records))}
 	last := make(map[Key]int, len(b.Records)) // positions in folded.Records

@@ -12,14 +12,14 @@ import (
 	"headcount/internal/pg/pgurl"
 )
 
-// DB is the connections of a node's copy. Any goroutine may use it.
+// DB is the connection pool of a node's copy. It is safe for concurrent use.
 type DB struct{ *pgurl.Pool }
 
-// StatementMax is how long PostgreSQL lets a statement take, or an hour.
+// StatementMax returns PostgreSQL's time limit for a statement, or an hour if there is no limit.
 func (db DB) StatementMax() time.Duration { return cmp.Or(db.Session.StatementTimeout, time.Hour) }
 
-// RoundTrip ends an exchange that would wait forever on a dead network. It allows twice PostgreSQL's own limit, whose
-// error says more. A transaction may take longer, as long as it makes progress.
+// RoundTrip calls do with a time limit, so that an exchange cannot wait forever on a dead network. It allows twice
+// PostgreSQL's own limit, whose error says more. A transaction may take longer, as long as it makes progress.
 func (db DB) RoundTrip(ctx context.Context, do func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*db.StatementMax())
 	defer cancel()
@@ -78,17 +78,19 @@ type Statement struct {
 // SQL returns a Statement.
 func SQL(sql string, arguments ...any) Statement { return Statement{sql, arguments} }
 
-// SQLExpiry is that of a row of users in Unix seconds. Somebody else may have written one that has a fraction or is infinite.
+// SQLExpiry is the SQL expression for the expiry of a row of users, in Unix seconds. Another program may have written an
+// expiry that has a fraction or is infinite.
 const SQLExpiry = `floor(date_part('epoch', greatest('epoch', least(expired_segment, '294276-01-01 UTC'))))::bigint`
 
-// WholeLists is for statements that read millions of IDs, and may take any time. They use indexes and hashing, and sort
-// nothing large, although PostgreSQL estimates ten elements for every array. A pause between them has the usual limit,
-// so a frozen node loses its locks.
+// WholeLists holds the settings for statements that read millions of IDs, and may take any time. They use indexes and hashing,
+// and sort nothing large, although PostgreSQL estimates ten elements for every array. A pause between them has the usual
+// limit, so a frozen node loses its locks.
 var WholeLists = map[string]string{
 	"statement_timeout": "0", "work_mem": "64MB", "jit": "off", "cursor_tuple_fraction": "1",
 	"enable_seqscan": "off", "enable_nestloop": "off", "enable_mergejoin": "off",
 }
 
-// ByIndex is for reading a few rows of a segment. Right after millions were deleted, PostgreSQL takes it for larger than
-// it is, and a bitmap has all of it, whatever the LIMIT. The cost of a scan that is off would have a query compiled.
+// ByIndex is the kind of transaction for reading a few rows of a segment. Right after millions of rows were deleted,
+// PostgreSQL overestimates the segment, and a bitmap scan covers all of it, whatever the LIMIT. JIT is off because the cost of
+// a disabled scan would trigger compilation.
 var ByIndex = pgurl.Tx{Settings: map[string]string{"transaction_read_only": "on", "enable_seqscan": "off", "enable_bitmapscan": "off", "jit": "off"}}

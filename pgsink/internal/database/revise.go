@@ -26,7 +26,7 @@ func SQLAtTIDs(condition string) string {
     SELECT ctid FROM users WHERE ctid = ANY ($1::text[]::tid[]) AND %[1]s FOR NO KEY UPDATE SKIP LOCKED))`, condition)
 }
 
-// ListTIDs returns where up to [TIDsMax] rows are that meet a condition. That may take a scan of the table.
+// ListTIDs returns the TIDs of up to [TIDsMax] rows of users that meet a condition. It may scan the whole table.
 func (db DB) ListTIDs(ctx context.Context, condition string) (tids []string, err error) {
 	err = db.Transact(ctx, pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "0"}}, func(tx pgx.Tx) error {
 		rows, _ := tx.Query(ctx, `SELECT ctid::text FROM users WHERE `+condition+` LIMIT $1`, pgx.QueryExecModeExec, TIDsMax)

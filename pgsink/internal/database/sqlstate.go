@@ -10,7 +10,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// ServerError returns what PostgreSQL said, if the connection survived it.
+// ServerError returns the error that PostgreSQL sent, and whether err has such an error that the connection survived.
 func ServerError(err error) (*pgconn.PgError, bool) {
 	var said *pgconn.PgError
 	if !errors.As(err, &said) || said.SeverityUnlocalized == "FATAL" || said.SeverityUnlocalized == "PANIC" {
@@ -19,8 +19,8 @@ func ServerError(err error) (*pgconn.PgError, bool) {
 	return said, true
 }
 
-// Refusal returns what PostgreSQL said about the data itself: a smaller statement may
-// pass. Everything else would hit any statement, and passes with time.
+// Refusal returns PostgreSQL's error, and whether that error is about the data itself, so that a statement with fewer rows may
+// succeed. Any other error would hit every statement, and passes with time.
 func Refusal(err error) (*pgconn.PgError, bool) {
 	said, ok := ServerError(err)
 	if !ok || len(said.Code) != 5 {

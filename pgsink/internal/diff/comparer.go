@@ -12,7 +12,7 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// Comparer serves all shards of a node. Any goroutine may use it.
+// Comparer compares segments for all shards of a node. It is safe for concurrent use.
 type Comparer struct {
 	db     database.DB
 	dir    string
@@ -20,26 +20,26 @@ type Comparer struct {
 	slots  chan struct{} // holds an element for each scan that runs
 
 	mu      sync.Mutex
-	waiting map[Segments]*scan // that have not begun
+	waiting map[Segments]*scan // the scans that have not begun
 }
 
 const scansMax = 2
 
-// gatherMax is how long a scan waits for each further shard. Those that come later share the next one.
+// gatherMax is how long a scan waits for each further shard. Shards that come later join the next scan.
 const gatherMax = time.Second
 
-// NewComparer returns one that keeps its files in dir. shards returns how many the node leads.
+// NewComparer returns a Comparer that keeps its files in dir. shards returns the number of shards that the node leads.
 func NewComparer(db database.DB, dir string, shards func() int) *Comparer {
 	return &Comparer{db: db, dir: dir, shards: shards, slots: make(chan struct{}, scansMax), waiting: make(map[Segments]*scan)}
 }
 
-// Segments are what is compared.
+// Segments names the two segments to compare.
 type Segments struct {
 	Old, New  string // New is empty if Old is only emptied
 	HasDrafts bool   // see [drafts.SQLUsable]
 }
 
-// Shard takes part in a scan.
+// Shard describes a shard that takes part in a scan.
 type Shard struct {
 	Owns  func(id []byte) bool
 	Check func(context.Context, pgx.Tx) error // fails unless the snapshot has what the shard has written

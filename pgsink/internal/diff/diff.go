@@ -20,7 +20,7 @@ import (
 // Absent stands for the expiry of a user who is no member.
 const Absent = -1
 
-// Member is one in which two segments differ.
+// Member is a user whose membership differs between two segments.
 type Member struct {
 	ID       string
 	Old, New int64 // expiries
@@ -39,7 +39,8 @@ const (
 type Diff struct {
 	Left int // members that [Diff.Take] has yet to return
 
-	// The numbers of the old segment's chunks that have only members of the shard, and of those that have others too.
+	// The numbers of the old segment's chunks that have only members of the shard, and of the chunks that also have members of
+	// other shards.
 	OwnChunks, SharedChunks []int64
 
 	byUser, inOrder *disksort.Sorter
@@ -56,7 +57,8 @@ func (d *Diff) Close() {
 
 var seed = maphash.MakeSeed()
 
-// A record of byUser has the length of an ID, the ID, a source, an order and an expiry. One of inOrder has an ID and two expiries.
+// A record of byUser has the length of an ID, the ID, a source, an order and an expiry. A record of inOrder has an ID and two
+// expiries.
 const (
 	lengthBytes = 4
 	pairBytes   = 16

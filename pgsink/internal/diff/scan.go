@@ -114,7 +114,7 @@ func (s *scan) readRows(ctx context.Context, tx pgx.Tx, query database.Statement
 	})
 }
 
-// readChunks adds the members of the new segment's chunks. Those of the old one are only noted, to be dropped.
+// readChunks adds the members of the new segment's chunks. The old segment's chunks are only noted, to be dropped.
 func (s *scan) readChunks(ctx context.Context, tx pgx.Tx, query database.Statement, from source) error {
 	var number int64
 	var ids [][]byte

@@ -1,10 +1,10 @@
 // Package drafts has the statements for the table headcount_drafts.
 //
-// The draft of an import is read only once, to be compared with the segment that it replaces. So flushes append the members
-// of a large one to that table in chunks, without an index of their IDs. A draft is its chunks and its rows in users.
+// The draft of an import is read only once, to be compared with the segment that it replaces. So flushes append the members of
+// a large draft to that table in chunks, without an index of their IDs. A draft is its chunks and its rows in users.
 //
-// Finding a user there takes a scan. So a flush only appends who has left, which counts from then on, and [Scrub] soon
-// removes them.
+// Finding a user there takes a scan. So a flush only appends a note of the users who have left, which takes effect at once,
+// and [Scrub] soon removes those users from the chunks.
 package drafts
 
 import (
@@ -36,7 +36,7 @@ FROM to_regclass('headcount_drafts') AS t`
 INSERT INTO headcount_drafts
 SELECT greatest((SELECT max(number) / 4096 + 1 FROM headcount_drafts), date_part('epoch', now())::bigint * 1000) * 4096 + $1::integer, $2::text, $3::text[], $4::bigint[]`
 
-	// SQLAppend is the same, but notes who has left only if there are members.
+	// SQLAppend is like SQLInsert, but notes users who have left only if there are chunks of members.
 	SQLAppend = SQLInsert + `
 WHERE $4 IS NOT NULL OR EXISTS (SELECT FROM headcount_drafts WHERE expiries IS NOT NULL AND $2 IN ('', segment))`
 
@@ -44,7 +44,7 @@ WHERE $4 IS NOT NULL OR EXISTS (SELECT FROM headcount_drafts WHERE expiries IS N
 	sqlHasLeft = `EXISTS (SELECT FROM (SELECT number, segment, unnest(ids) AS id FROM headcount_drafts WHERE expiries IS NULL) AS e
     WHERE e.id = k.id AND e.number > k.number AND e.segment IN ('', k.segment))`
 
-	// A row that loses all members looks like one of users who have left, and goes with these.
+	// A row that loses all members looks like a note of users who have left, and is deleted with those notes.
 	sqlKeep = `
 UPDATE headcount_drafts AS c SET (ids, expiries) = (SELECT array_agg(id), array_agg(expiry) FROM unnest(ids, expiries) AS k (id, expiry) WHERE `
 
@@ -60,7 +60,7 @@ FROM (SELECT number, array_agg(id) AS gone FROM ` + sqlChunked + `
     WHERE (id IN (SELECT unnest(ids) FROM headcount_drafts WHERE expiries IS NULL)) IS TRUE AND ` + sqlHasLeft + ` GROUP BY number
 ) AS found WHERE c.number = found.number`
 
-	// SQLChunks returns the chunks of the draft $1. One without expiries has users who have left.
+	// SQLChunks returns the chunks of the draft $1. A chunk without expiries lists users who have left.
 	SQLChunks = `SELECT number, ids, expiries FROM headcount_drafts WHERE segment IN ('', $1)`
 
 	// SQLIDs returns the IDs in a chunk.
@@ -73,7 +73,7 @@ FROM (SELECT number, array_agg(id) AS gone FROM ` + sqlChunked + `
 	SQLDrop = `DELETE FROM headcount_drafts WHERE number = ANY ($1::bigint[])`
 )
 
-// Usable runs [SQLUsable].
+// Usable reports whether the table headcount_drafts is to be used: see [SQLUsable].
 func Usable(ctx context.Context, tx pgx.Tx) (usable bool, err error) {
 	err = tx.QueryRow(ctx, SQLUsable).Scan(&usable)
 	return usable, err

@@ -1,4 +1,4 @@
-// Package forks finds where the copy goes on when a shard's log has parted from the one that the database has followed.
+// Package forks finds where the copy goes on when a shard's log has parted from the log that the database has followed.
 package forks
 
 import (
@@ -13,7 +13,7 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// Fork is pgsink.Fork.
+// Fork mirrors pgsink.Fork, which explains the fields.
 type Fork struct {
 	Incarnation string
 	Index       uint64
@@ -47,9 +47,10 @@ ORDER BY updated_at DESC LIMIT 1`
 	forkGap = 1 << 32
 )
 
-// Inherit returns where the stream's cursor begins if the database has none: as far as the latest ancestor, or an
+// Inherit returns where the stream's cursor begins if the database has no cursor for it: as far as the latest ancestor, or an
 // earlier restore of it, has come, up to the fork. So nothing is copied twice. A database that is set back to before the
-// restore has lost the stream's cursor, and gets it anew from here. ahead is told of entries that only the database has.
+// restore has lost the stream's cursor, and gets it anew from here. Inherit calls ahead with the range of entries that only
+// the database has.
 func (h Heir) Inherit(ctx context.Context, ahead func(from, to uint64)) (first writer.Position, _ error) {
 	for before, fork := range h.Forks {
 		var later uint64

@@ -8,7 +8,7 @@ import (
 	"headcount/pgsink/internal/outbox"
 )
 
-// A stream's [outbox.Repeats] take two rows. Like that of a resync, they are older than any cursor.
+// A stream's [outbox.Repeats] take two rows. Like the row of a resync, these rows are older than any cursor.
 const (
 	sqlNoteRepeats = `
 INSERT INTO headcount_cursor VALUES ($1::text || ' repeats', $2::integer, $3, 'epoch'), ($1 || ' repeats after', $2, $4, 'epoch')
@@ -19,12 +19,12 @@ SELECT coalesce(max(index) FILTER (WHERE incarnation = $1::text || ' repeats'), 
 FROM headcount_cursor WHERE shard = $2`
 )
 
-// NoteRepeats returns the statement that stores them.
+// NoteRepeats returns the statement that stores the stream's repeats.
 func (h Heir) NoteRepeats(repeats outbox.Repeats) database.Statement {
 	return database.SQL(sqlNoteRepeats, h.Incarnation, int32(h.Shard), int64(repeats.Number), int64(repeats.After))
 }
 
-// ReadRepeats returns those that are stored.
+// ReadRepeats returns the stream's stored repeats, or the zero value if none are stored.
 func (h Heir) ReadRepeats(ctx context.Context) (repeats outbox.Repeats, _ error) {
 	if err := h.DB.Get(ctx, database.SQL(sqlRepeats, h.Incarnation, int32(h.Shard)), &repeats.Number, &repeats.After); err != nil {
 		return repeats, fmt.Errorf("read which replacements PostgreSQL may have had: %w", err)

@@ -36,7 +36,7 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// Options of [Run].
+// Options configures [Run].
 type Options struct {
 	Node     *writer.Node
 	Writer   *writer.Writer
@@ -45,9 +45,9 @@ type Options struct {
 	Outbox   Outbox
 
 	Shard        uint32
-	Incarnations []string // the cluster's, and those that it was restored from
+	Incarnations []string // the cluster's, and the incarnations that it was restored from
 
-	NotBefore time.Time // until when the jobs rest, so that one which keeps failing does not stop the other writes
+	NotBefore time.Time // until when the jobs rest, so that a job which keeps failing does not stop the other writes
 
 	Waits      func(reason string) // for the status
 	Progressed func(entry uint64)  // of a job, in its turn at the writer
@@ -67,7 +67,10 @@ type Error struct {
 	Err   error
 }
 
+// Error says that a large change failed, and why.
 func (e *Error) Error() string { return "empty or replace a large segment: " + e.Err.Error() }
+
+// Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
 // Other writes wait at these bounds.
@@ -90,7 +93,7 @@ type scheduler struct {
 	erased  int             // how many users the jobs must leave out, as of its last turn
 }
 
-// Run works until no job is left. The cursor is inside an entry, or before one that changes large segments.
+// Run works until no job is left. The cursor is inside an entry, or before an entry that changes large segments.
 func Run(ctx context.Context, o Options) error {
 	defer o.Waits("")
 	defer o.Outbox.Overtaken(0)
@@ -213,7 +216,8 @@ func (s *scheduler) flushes(ctx context.Context, b batch.Batch) []*writer.Flush 
 	return s.o.Writer.Flushes(ctx, s.o.Writer.Plan(b, s.overtakeRows()))
 }
 
-// followParents lets the job that stands for theirs catch up, once they have copied all from before the split.
+// followParents lets the job that stands for the parents' jobs catch up, once the parents have copied all entries from before
+// the split.
 func (s *scheduler) followParents(ctx context.Context, state pglayout.Aside) error {
 	if !state.AwaitsParents() {
 		return nil
@@ -232,14 +236,15 @@ func (s *scheduler) followParents(ctx context.Context, state pglayout.Aside) err
 	})
 }
 
-// tellParents comes before the flush of the erasures, whose events depend on what the parents' jobs have written.
+// tellParents writes a note of erasures for the shard's parents. It must precede the flush of the erasures, whose events
+// depend on what the parents' jobs have written.
 func (s *scheduler) tellParents(ctx context.Context, note writer.Note) error {
 	note.For = slices.Sorted(maps.Keys(s.o.Outbox.After()))
 	slices.Reverse(note.For)
 	return s.o.Writer.Write(ctx, writer.Flush{To: s.position(), Note: note})
 }
 
-// startSweeps starts those of the jobs that share no segment with an earlier one.
+// startSweeps starts the sweeps of the jobs that have no segment in common with an earlier job.
 func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error {
 	running := 0
 	for _, j := range state.Jobs {
@@ -278,7 +283,8 @@ func (s *scheduler) start(ctx context.Context, j pglayout.Job, entry batch.Batch
 	})
 }
 
-// overtake writes what belongs to no job of the first entries of a batch. If the very first needs a job, it makes that.
+// overtake writes those records of a batch's first entries that belong to no job. If the very first entry needs a job,
+// overtake creates the job.
 func (s *scheduler) overtake(ctx context.Context, b batch.Batch) error {
 	next, free := s.position().Aside, b
 	for e, records := range b.All() {
@@ -347,7 +353,8 @@ func (s *scheduler) catchUp(ctx context.Context, j pglayout.Job, through uint64)
 
 const noJob = 0
 
-// recordsOf returns those that belong to the job of an entry, without those that an erasure has overtaken.
+// recordsOf returns the records of a batch that belong to a job, named by its entry, except records that an erasure has
+// overtaken.
 func (s *scheduler) recordsOf(job uint64, b batch.Batch, state pglayout.Aside) batch.Batch {
 	return b.Filter(func(entry uint64, r fsm.Record, later []fsm.Record) bool {
 		if state.Owner(entry, batch.Text(r.Segment)) != job {

@@ -47,7 +47,8 @@ func split(records []fsm.Record) (parts []part) {
 // begins again with what is left. The cursor is inside the entry meanwhile, so a snapshot that has part of
 // a segment shows that.
 //
-// Earlier releases deleted all members in step 2, and put the new ones in step 3. Either can go on with the work of the other.
+// Earlier releases deleted all members in step 2, and put the new ones in step 3. Either release can continue the other's
+// work.
 type sweep struct {
 	o     *Options
 	turns *turns
@@ -72,7 +73,7 @@ const (
 	pieceChunks  = 64
 )
 
-// fitPiece returns the size of the next pieces, from that of the last ones and the time that the slowest took.
+// fitPiece returns the size of the next pieces, from the size of the last pieces and the time that the slowest took.
 func fitPiece(rows int, took time.Duration) int {
 	fitting := int(time.Duration(rows) * pieceTime / max(took, pieceTime/2))
 	return min(max(fitting, pieceRowsMin), pieceRowsMax)
@@ -96,12 +97,14 @@ func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
 	return s.writeRows(ctx, s.steps, after)
 }
 
-// SegmentError is the failure of a change to one segment. Its text has no title, because tokens that may see none read it.
+// SegmentError is the failure of a change to one segment. Its text has no title, because tokens that may see no titles can
+// read it.
 type SegmentError struct {
 	Title string
 	error
 }
 
+// Unwrap returns the cause.
 func (e *SegmentError) Unwrap() error { return e.error }
 
 func (p part) lastStep() int {
@@ -111,7 +114,7 @@ func (p part) lastStep() int {
 	return segmentChanged
 }
 
-// runPart does what is left of a part. before counts the steps of the earlier ones.
+// runPart does what is left of a part. before counts the steps of the earlier parts.
 func (s *sweep) runPart(ctx context.Context, before int, p part) error {
 	done := s.job.Steps - before
 	if done < rowsWritten {
@@ -253,7 +256,7 @@ func (s *sweep) writePiece(ctx context.Context, change batch.Change, piece []dif
 	return took, err
 }
 
-// dropChunks removes the shard's members of a draft. A chunk from before a split has those of others too.
+// dropChunks removes the shard's members of a draft. A chunk from before a split also has members of other shards.
 func (s *sweep) dropChunks(ctx context.Context, d *diff.Diff) error {
 	for numbers := range slices.Chunk(d.OwnChunks, pieceChunks) {
 		if err := s.exec(ctx, s.job.Steps, database.SQL(drafts.SQLDrop, numbers)); err != nil {
@@ -278,7 +281,7 @@ func (s *sweep) dropChunks(ctx context.Context, d *diff.Diff) error {
 
 func (s *sweep) owns(id []byte) bool { return s.o.Outbox.Owns(s.job.Entry, id) }
 
-// isErased reports whether an erasure has overtaken the job. It is the sweep's turn.
+// isErased reports whether an erasure has overtaken the job. The sweep must hold the turn.
 func (s *sweep) isErased(id string) bool { return s.turns.erased.Of([]byte(id)) > s.job.Entry }
 
 func (s *sweep) exec(ctx context.Context, done int, statement database.Statement) error {

@@ -23,7 +23,7 @@ func newTurns(w *writer.Writer, progressed func(uint64), overtakes bool) *turns 
 	return &turns{writer: w, progressed: progressed, overtakes: overtakes, lock: make(chan struct{}, 1), erased: w.NewErasures()}
 }
 
-// take calls do in its turn, and again if that has learned of an erasure.
+// take calls do in its turn, and again if do has learned of an erasure.
 func (t *turns) take(do func() error) error {
 	t.lock <- struct{}{}
 	defer func() { <-t.lock }()
@@ -44,8 +44,8 @@ func indexOf(jobs []pglayout.Job, entry uint64) int {
 	return slices.IndexFunc(jobs, func(j pglayout.Job) bool { return j.Entry == entry })
 }
 
-// writeJob does flushes with which a job becomes j, and returns how many are committed. A job that is catching up has come
-// as far as the Entry of each. It is the caller's turn.
+// writeJob does flushes with which a job becomes j, and returns how many flushes are committed. A job that is catching up has
+// come as far as the Entry of each. The caller must hold the turn.
 func (t *turns) writeJob(ctx context.Context, j pglayout.Job, flushes ...*writer.Flush) (done int, _ error) {
 	stored := t.stored(j.Entry)
 	progresses := j.Steps > stored.Steps || j.Through > stored.Through || flushes[0].Effect.Len() > 0

@@ -32,8 +32,8 @@ const sqlLeaves = `
 (SELECT oid::regclass AS leaf, relname, relpages, reloptions FROM pg_class
  WHERE relkind = 'r' AND (oid = 'users'::regclass OR oid IN (SELECT relid FROM pg_partition_tree('users')))) AS leaves`
 
-// sqlAddColumn writes no row: all get the same value from the catalog. It takes the one that is right for most of a
-// sample, whether these are live or have expired.
+// sqlAddColumn writes no row: all get the same value from the catalog. It takes the value that is right for most of a sample,
+// whether these are live or have expired.
 var sqlAddColumn = `
 DO $$ DECLARE commonest timestamptz; BEGIN
     WITH sample AS MATERIALIZED (
@@ -91,7 +91,8 @@ CREATE INDEX IF NOT EXISTS ` + pglayout.Index + ` ON users (segment, expires_by)
 ALTER TABLE users ENABLE ALWAYS TRIGGER zz_expires_by`
 )
 
-// ReadLayout also tells the flushes whether they can set the column.
+// ReadLayout reads the layout of the table users, and updates [Schema.HasExpiresBy], which tells flushes whether to set that
+// column.
 func (s *Schema) ReadLayout(ctx context.Context) (pglayout.State, error) {
 	return s.ReadLayoutFrom(ctx, s.db)
 }
@@ -108,7 +109,7 @@ func (s *Schema) ReadLayoutFrom(ctx context.Context, db database.DB) (state pgla
 	return state, err
 }
 
-// convert does the steps that are left. On a table that needs none it only reads.
+// convert does the steps that are left. On a table that needs no step, it only reads.
 func (s *Schema) convert(ctx context.Context, report func(doing string)) error {
 	for _, step := range []struct {
 		doing  string
@@ -256,7 +257,7 @@ func (s *Schema) execBeside(ctx context.Context, tx pgx.Tx, statements []string)
 	defer wait.For(&pinging)
 	defer stop()
 	pinging.Go(func() {
-		// The first one also ends the last query's portal, which has a snapshot. The commit reports a failure.
+		// The first ping also ends the last query's portal, which has a snapshot. The commit reports a failure.
 		wait.Every(running, time.Second, func() { _, _ = tx.Exec(ctx, `SELECT`) })
 	})
 	for _, sql := range statements {
@@ -301,7 +302,7 @@ func (s *Schema) nobodyBuilds(ctx context.Context) (nobody bool) {
 	return s.db.Get(ctx, database.SQL(`SELECT `+sqlNobodyBuilds), &nobody) == nil && nobody
 }
 
-// Conversion says how far [Schema.KeepConverted] has come. It is empty if that has nothing to do.
+// Conversion says how far [Schema.KeepConverted] has come. It is empty if there is nothing to convert.
 func (s *Schema) Conversion() string {
 	if what := s.converting.Load(); what != nil {
 		return *what

@@ -17,7 +17,7 @@ import (
 // wait for: a server that is frozen takes connections and never answers.
 const versionMax = 30 * time.Second
 
-// ErrNewer says that a newer version of this program has been at the database.
+// ErrNewer means that a newer release has migrated the database to a schema that this program does not know.
 var ErrNewer = errors.New("the database's schema is newer than this program: update the program, or migrate down with the newer one")
 
 // migrationLock is the key of the advisory lock, "headcnt" in ASCII: of nodes that start
@@ -63,7 +63,8 @@ func Down(ctx context.Context, config *pgx.ConnConfig, steps int) error {
 	})
 }
 
-// Apply brings a database that was found at a version to another, or leaves it at a later one.
+// Apply migrates a database that was found at version at up to version to. A database at a later version stays as it is, and
+// the error matches [ErrNewer] if this program does not know that version.
 func (s *Schema) Apply(ctx context.Context, at, to int) error {
 	if to <= at && at <= Newest {
 		return nil

@@ -36,9 +36,9 @@ WHERE a.privilege_type = 'SELECT' AND a.grantee NOT IN (0, relowner) AND a.grant
 UNION ALL
 SELECT format('COMMENT ON TABLE headcount_hash_keys IS %L', done) FROM keys`
 
-	// sqlCloseFunction returns the statements that leave the function which runs its text to the roles that may move the cursors.
-	// Of the default grantees, only those keep it from which a login inherits, and which therefore have SQL anyway. Until a node
-	// has been at the database, its role may still be missing: $1 says whether the caller is a node.
+	// sqlCloseFunction returns the statements that leave the function which runs its text to the roles that may move the
+	// cursors. Of the default grantees, only the roles from which a login inherits keep the privilege, since they can run SQL
+	// anyway. Until a node has been at the database, its role may still be missing: $1 says whether the caller is a node.
 	sqlCloseFunction = `
 WITH function AS (
     SELECT oid::regprocedure AS name, coalesce(proacl, acldefault('f', proowner)) AS acl, proowner FROM pg_proc

@@ -12,8 +12,9 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// Nodes copy to no schema that is newer than their own. So a database stays at one of these until the cluster needs
-// more, and older nodes can take part in an upgrade, and can be gone back to.
+// The schema versions at which a database may stay. A node does not copy to a schema that is newer than its own. So a database
+// stays at one of these versions until the cluster needs more, which lets older nodes take part in an upgrade, and allows a
+// downgrade.
 const (
 	Released     = 6
 	Suppressions = 7
@@ -33,7 +34,7 @@ type Schema struct {
 	warn   func(string)  // of a change that stops logical replication; nil: such a change is refused
 
 	turn       chan struct{} // a lock, held by whoever migrates
-	version    atomic.Int64  // that the database has at least
+	version    atomic.Int64  // the least version that the database is known to have
 	expiresBy  atomic.Bool
 	converting atomic.Pointer[string]
 }
@@ -49,7 +50,7 @@ func (s *Schema) HasExpiresBy() bool { return s.expiresBy.Load() }
 // Has reports whether the database was last seen with a version or a later one.
 func (s *Schema) Has(version int) bool { return s.version.Load() >= int64(version) }
 
-// Forget is for a database that may have been set back or replaced.
+// Forget discards the known version. Call it when the database may have been set back or replaced.
 func (s *Schema) Forget() { s.version.Store(0) }
 
 // sqlVersions returns the recorded version, and the latest of which a table exists.

@@ -54,7 +54,7 @@ SELECT coalesce(
         THEN 'a publication would cover the new tables: see "Logical replication" in docs/POSTGRES_SETUP.md'
     END)`
 
-// Try returns why nodes could not copy to a database. It changes nothing.
+// Try returns nil if nodes could copy to a database, and otherwise the obstacle. It changes nothing.
 func Try(ctx context.Context, config *pgx.ConnConfig) error {
 	return inspect(ctx, config, func(ctx context.Context, tx pgx.Tx, version int, encoding string) error {
 		if version > Newest {

@@ -13,8 +13,8 @@ import (
 // ackMax bounds one acknowledgement. Its outcome is then unknown, and it is repeated.
 const ackMax = 10 * time.Second
 
-// Acker acknowledges flushes while the next ones go on: one Raft entry at a time, each for
-// all flushes so far. It may lag behind the flushes, but is never ahead of them.
+// Acker acknowledges flushes while the next flushes go on: one Raft entry at a time, each for all flushes so far. It may lag
+// behind the flushes, but is never ahead of them.
 type Acker struct {
 	outbox Outbox
 	o      AckOptions
@@ -24,10 +24,10 @@ type Acker struct {
 	rows  atomic.Int64  // flushed since the last acknowledgement was begun
 }
 
-// AckOptions are those of [NewAcker].
+// AckOptions configures [NewAcker].
 type AckOptions struct {
 	Interval          time.Duration // between acknowledgements
-	Rows              int           // that are acknowledged earlier
+	Rows              int           // this many flushed rows are acknowledged before the Interval is over
 	Backoff           retry.Backoff
 	Logger            *slog.Logger
 	Succeeded, Failed func() // count the attempts
@@ -84,7 +84,7 @@ func (a *Acker) due(ctx context.Context, begun time.Time) bool {
 	}
 }
 
-// Ack acknowledges at once.
+// Ack acknowledges all flushes so far, without waiting for the interval.
 func (a *Acker) Ack(ctx context.Context) error {
 	a.rows.Store(0)
 	ctx, cancel := context.WithTimeout(ctx, ackMax)

@@ -33,10 +33,11 @@ var (
 )
 
 // Repeats are the replacements that PostgreSQL may have had from a log that is lost. Their new list would be used up then, and
-// a second time would empty the segment. So they are left out. It may as well lack them, so their segments count as incomplete.
+// a second time would empty the segment. So they are left out. PostgreSQL may also lack them, so their segments count as
+// incomplete.
 type Repeats struct {
-	After  uint64 // they are in later entries
-	Number uint64 // and have at most this one; 0: there are none
+	After  uint64 // the replacements are in entries after this index
+	Number uint64 // the highest number that they can have; 0: there are no repeats
 }
 
 func (p Repeats) leaveOut(b batch.Batch) batch.Batch {
@@ -54,14 +55,15 @@ type Reader struct {
 	Repeats Repeats
 	Linger  func(batch.Batch) time.Duration // from a small batch to the next
 
-	// KeepsSuppressions is asked for a batch that has some, or lifts one. If it says no, they become plain erasures.
+	// KeepsSuppressions is called for a batch that adds or lifts a suppression. If it returns false, suppressions become plain
+	// erasures, and lifts are dropped.
 	KeepsSuppressions func(context.Context) (bool, error)
 
 	last uint64    // the index of the last batch
 	due  time.Time // for the entries after it
 }
 
-// Await returns entries after an index, or none once it has waited for timeout.
+// Await returns entries after an index, or an empty batch once it has waited for timeout.
 func (r *Reader) Await(ctx context.Context, after uint64, rowsMax int, timeout time.Duration) (batch.Batch, error) {
 	if after >= r.last {
 		wait.Pause(ctx, time.Until(r.due))
@@ -73,7 +75,7 @@ func (r *Reader) Await(ctx context.Context, after uint64, rowsMax int, timeout t
 	return b, err
 }
 
-// Between returns the first of the entries between two indexes, or none if the outbox has none.
+// Between returns the first entries in the range (after, through], or an empty batch if the outbox has no such entry.
 func (r *Reader) Between(ctx context.Context, after, through uint64, rowsMax int) (batch.Batch, error) {
 	b, err := r.next(ctx, after, rowsMax, time.Millisecond)
 	b, _ = b.Cut(through)

@@ -20,7 +20,7 @@ const (
 	quarantineCountMax = 10_000
 )
 
-// Quarantine is pgsink.Quarantine.
+// Quarantine mirrors pgsink.Quarantine, which explains the fields.
 type Quarantine struct {
 	Rows, Erasures, Deletions int
 	More                      bool
@@ -32,7 +32,8 @@ SELECT count(*), count(*) FILTER (WHERE op = 'erase'), count(*) FILTER (WHERE op
   EXISTS (SELECT FROM quarantine ORDER BY number DESC OFFSET $1)
 FROM (SELECT op, at FROM quarantine ORDER BY number DESC LIMIT $1) AS newest`
 
-// ReadLosses does not migrate: only the copy knows when a database without tables is the right one.
+// ReadLosses reads the recorded gaps, and summarizes the quarantine. It does not migrate: only the copy knows when a database
+// without tables is the right database.
 func ReadLosses(ctx context.Context, db database.DB) (has pglayout.Copy, q Quarantine, err error) {
 	ctx, cancel := context.WithTimeout(ctx, lossesReadMax)
 	defer cancel()

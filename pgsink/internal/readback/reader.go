@@ -1,4 +1,4 @@
-// Package readback reads what was copied, for a cluster that is to be made equal to PostgreSQL, and what could not be.
+// Package readback reads from PostgreSQL what was copied, for a resync, and the records of what could not be copied.
 package readback
 
 import (

@@ -12,7 +12,7 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// Remains is pgsink.Remains.
+// Remains mirrors pgsink.Remains, which explains the fields.
 type Remains struct {
 	Incarnation  string
 	HashKey      [16]byte
@@ -23,7 +23,7 @@ const sqlCommonestKey = `
 SELECT hash_key, count(*) FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
 WHERE until > now() AND length(hash_key) = 16 GROUP BY hash_key ORDER BY count(*) DESC, hash_key LIMIT 1`
 
-// ReadRemains returns those in the database. It changes nothing.
+// ReadRemains reads the [Remains] from the database. It returns an error if no cluster has copied to it. It changes nothing.
 func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err error) {
 	conn, err := pgurl.Dial(ctx, config)
 	if err != nil {

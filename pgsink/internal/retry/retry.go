@@ -1,4 +1,4 @@
-// Package retry says when to try again what has failed.
+// Package retry provides a backoff and a circuit breaker, which decide when to retry failed work.
 package retry
 
 import (
@@ -10,17 +10,17 @@ import (
 	"headcount/internal/wait"
 )
 
-// Backoff is the wait after a failure. It doubles with each, up to Max. A random part of up to half of it is left out, so
-// that nodes do not retry in step.
+// Backoff is the wait after a failure. It doubles with each failure, up to Max. A random part of up to half of it is left out,
+// so that nodes do not retry in step.
 type Backoff struct {
 	Min, Max time.Duration
 	next     time.Duration
 }
 
-// Reset notes a success.
+// Reset notes a success, so that the next wait is the shortest.
 func (b *Backoff) Reset() { b.next = 0 }
 
-// Wait returns early when ctx ends.
+// Wait sleeps for the current backoff, and doubles it. It returns early when ctx ends.
 func (b *Backoff) Wait(ctx context.Context) {
 	b.next = min(max(b.next, b.Min), b.Max)
 	wait.Pause(ctx, b.next/2+rand.N(b.next/2+1))
@@ -32,8 +32,8 @@ const (
 	breakerPauseMax = 10 * time.Minute
 )
 
-// Breaker is a circuit breaker for optional work. After a failure there is a pause, which doubles
-// with each one in a row. Its methods may be called from any goroutine.
+// Breaker is a circuit breaker for optional work. After a failure there is a pause, which doubles with each consecutive
+// failure. Its methods may be called from any goroutine.
 type Breaker struct {
 	mu    sync.Mutex
 	due   time.Time

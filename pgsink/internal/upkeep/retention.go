@@ -10,8 +10,8 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// sqlRetentionOneByOne deletes the rows that meet a condition, but for those that PostgreSQL refuses to delete. It
-// returns how many there were, how many of them stay, and the SQLSTATE of one. Its message may have the ID.
+// sqlRetentionOneByOne deletes the rows that meet a condition, but for those that PostgreSQL refuses to delete. It returns how
+// many there were, how many of them stay, and the SQLSTATE of one refusal. A refusal's message may have the ID.
 const (
 	sqlRetentionOneByOne = `
 WITH old AS MATERIALIZED (

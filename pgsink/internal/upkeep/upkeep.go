@@ -15,7 +15,7 @@ import (
 	"headcount/pgsink/internal/migrate"
 )
 
-// Keeper does the chores. Its fields are set once; any goroutine may use it then.
+// Keeper runs the periodic deletions, called chores. Set its fields once; it is then safe for concurrent use.
 type Keeper struct {
 	DB     database.DB
 	Schema *migrate.Schema
@@ -25,7 +25,7 @@ type Keeper struct {
 	Retention time.Duration  // of expired rows; 0: for ever
 	Every     time.Duration  // between the passes over expired rows and suppressions
 	Pause     time.Duration  // after each transaction of such a pass
-	Deleted   func(rows int) // by such a transaction
+	Deleted   func(rows int) // is called with the expired rows that a transaction has deleted
 
 	failures sync.Map // errors, by the name of the chore
 }
@@ -45,7 +45,7 @@ const (
 	restMax    = 30 * time.Minute
 )
 
-// Run works until ctx ends.
+// Run repeats the chores until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	scrub := func(ctx context.Context) error { return drafts.Scrub(ctx, k.DB, k.Now()) }
 	chores := []chore{

@@ -43,7 +43,7 @@ func (t *transaction) bisectRows(ctx context.Context, e batch.Effect) error {
 	return nil
 }
 
-// sqlEraseFromDrafts may also match a title that only looks like that of a draft, which does no harm.
+// sqlEraseFromDrafts may also match a title that only looks like a draft's title, which does no harm.
 const sqlEraseFromDrafts = `DELETE FROM users WHERE id = ANY ($1::text[]) AND segment ~ '\.new-[A-Z2-7]{16}$'`
 
 // eraseFromDrafts takes the users whose erasures were refused out of the drafts at least. A replacement would otherwise make
@@ -115,15 +115,15 @@ func (t *transaction) oneByOne(ctx context.Context, r batch.Rows) error {
 	return t.send(ctx)
 }
 
-// sqlQuarantine dates the rows itself, since the transaction may have begun
-// long before, and a row must be later than those that an operator has seen already.
+// sqlQuarantine dates the rows itself, since the transaction may have begun long before, and a row must be later than the rows
+// that an operator has seen already.
 const sqlQuarantine = `
 INSERT INTO quarantine (op, id, segment, expiry, sqlstate, error, incarnation, shard, index, at)
 SELECT r.op, r.id, r.segment, r.expiry, r.sqlstate, r.error, $7, $8, $9, statement_timestamp()
 FROM unnest($1::text[], $2::bytea[], $3::bytea[], $4::bigint[], $5::text[], $6::text[])
   AS r (op, id, segment, expiry, sqlstate, error)`
 
-// opNames are those of the table quarantine.
+// opNames are the names of the operations in the table quarantine.
 var opNames = map[fsm.Op]string{fsm.OpPut: "put", fsm.OpDelete: "delete", fsm.OpErase: "erase"}
 
 func (t *transaction) queueQuarantine(entry uint64) {

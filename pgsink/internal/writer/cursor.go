@@ -16,7 +16,7 @@ import (
 	"headcount/pgsink/internal/database"
 )
 
-// ErrFenced says that the database is not as this leader has left it: another one has flushed, PostgreSQL was set back, or
+// ErrFenced says that the database is not as this leader has left it: another leader has flushed, PostgreSQL was set back, or
 // the feed is not as it was read. Nothing of the transaction took effect.
 var ErrFenced = errors.New("another leader moved the cursor, or the feed of changes has moved on")
 
@@ -37,9 +37,9 @@ func After(index uint64) Position { return With(pglayout.Aside{Through: index}) 
 // With returns the position that goes with some jobs.
 func With(a pglayout.Aside) Position { return Position{At: a.Cursor(), Aside: a} }
 
-// Cursor owns a shard's row of headcount_cursor, and fences every transaction of its copy. One that writes succeeds only
-// if the row has the index and the time that the last one has left, and the same segments are watched. The time tells
-// apart the transactions that leave the index alone, some of which a standby may lack.
+// Cursor owns a shard's row of headcount_cursor, and fences every transaction of its copy. A transaction that writes succeeds
+// only if the row has the index and the time that the last transaction has left, and the same segments are watched. The time
+// tells apart the transactions that leave the index alone, some of which a standby may lack.
 //
 // Any goroutine may call Position and Includes.
 type Cursor struct {
@@ -74,8 +74,8 @@ SELECT now() FROM headcount_advance($1, $2,
 	sqlSetAside = `UPDATE headcount_cursor SET aside = $3::text::jsonb WHERE incarnation = $1 AND shard = $2`
 )
 
-// Open reads the row, or creates it at first. Either way it locks it, and so waits for the outcome of a transaction that
-// is about to move it: a COMMIT of this leader that got no answer, or a flush of the one before.
+// Open reads the row, or creates it at the position first. Either way it locks it, and so waits for the outcome of a
+// transaction that is about to move it: a COMMIT of this leader that got no answer, or a flush of the previous leader.
 func (c *Cursor) Open(ctx context.Context, first Position) error {
 	s := database.SQL(sqlOpen, c.incarnation, c.shard, int64(first.At))
 	if text := first.Aside.Text(); text != nil {
@@ -123,7 +123,7 @@ func (c *Cursor) queueAdvance(b *pgx.Batch, to Position) (committed func()) {
 	if from.Aside.Held() != nil || to.Aside.Held() != nil {
 		b.Queue(sqlSetAside, c.incarnation, c.shard, to.Aside.Text())
 	}
-	if (from.Aside.Held() == nil) != (to.Aside.Held() == nil) { // before the first job, any are those of a lost cluster
+	if (from.Aside.Held() == nil) != (to.Aside.Held() == nil) { // before the first job, any notes are from a lost cluster
 		b.Queue(sqlDropNotes, notesTitle(uint32(c.shard)))
 	}
 	return func() { c.position.Store(&to) }

@@ -16,14 +16,14 @@ import (
 	"headcount/pgsink/internal/drafts"
 )
 
-// Erasures are those that have overtaken the jobs of a shard, which must not write these users again.
+// Erasures holds the erasures that have overtaken the jobs of a shard. The jobs must not write these users again.
 //
-// The shard's outbox lacks those of a shard that was split off, and after a restore those since the backup. So the database has
-// notes of them for as long as the shard has jobs. A note is written, and read by each flush of a job, under the lock of
-// the shard's cursor: once it is committed, no job touches its users.
+// The shard's outbox lacks the erasures of a shard that was split off, and after a restore the erasures since the backup. So
+// the database has notes of them for as long as the shard has jobs. A note is written, and read by each flush of a job, under
+// the lock of the shard's cursor: once it is committed, no job touches its users.
 type Erasures struct {
 	hashKey [16]byte
-	last    map[fsm.UserHash]uint64 // the entry; those of a child come after all that its parent has of its users
+	last    map[fsm.UserHash]uint64 // the erasing entry; a child's entries follow all of its parent's for the same users
 	read    int64                   // the number of the last note
 	news    map[fsm.UserHash]bool   // read during the current [Writer.WriteAll], whose flushes were built without them
 }
@@ -31,7 +31,7 @@ type Erasures struct {
 // ErrErased says that a flush was rolled back, because it has a user whom its [Erasures] have only now learned of.
 var ErrErased = errors.New("an erasure has overtaken the flush")
 
-// NewErasures returns none.
+// NewErasures returns an empty set of erasures for the writer's shard.
 func (w *Writer) NewErasures() *Erasures {
 	return &Erasures{hashKey: w.shard.HashKey, last: make(map[fsm.UserHash]uint64)}
 }
@@ -47,7 +47,7 @@ func (e *Erasures) Of(id []byte) uint64 {
 	return e.last[fsm.HashUser(e.hashKey, id)]
 }
 
-// Forget drops those up to an entry.
+// Forget drops the erasures up to and including an entry.
 func (e *Erasures) Forget(passed uint64) {
 	maps.DeleteFunc(e.last, func(_ fsm.UserHash, entry uint64) bool { return entry <= passed })
 }
@@ -77,7 +77,7 @@ type Note struct {
 	entries []int64
 }
 
-// Add takes those of a batch.
+// Add records the erasures of a batch, and returns them as a [Note] for the database.
 func (e *Erasures) Add(b batch.Batch) (n Note) {
 	for entry, records := range b.All() {
 		for _, r := range records {
@@ -112,7 +112,7 @@ func (t *transaction) queueNote(n Note) {
 	}
 }
 
-// readNotes adds the new ones to e, and returns [ErrErased] if that concerns any of the rows.
+// readNotes adds the erasures of new notes to e, and returns [ErrErased] if the flush writes one of their users.
 func (t *transaction) readNotes(ctx context.Context, e *Erasures, f Flush) error {
 	news, passed := e.news, t.w.Cursor.Position().At.Index()
 	t.pending.Queue(sqlReadNotes, notesTitle(t.w.shard.Number), e.read).Query(func(rows pgx.Rows) error {

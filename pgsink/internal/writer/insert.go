@@ -12,9 +12,9 @@ import (
 const sqlAnyExists = `
 SELECT EXISTS (SELECT FROM unnest($1::text[], $2::text[]) AS k (id, segment) JOIN users USING (id, segment))`
 
-// tryInsert writes puts that are all new, as those of a first import are, and reports whether they were. An upsert
-// searches the index twice and confirms each row in the WAL, which a plain INSERT spares. But that fails as a
-// whole if one row exists. So it is tried only if none of a sample does, and not for a while after it has failed.
+// tryInsert writes puts that are all new, as the puts of a first import are, and reports whether they were. An upsert searches
+// the index twice and confirms each row in the WAL, which a plain INSERT spares. But that fails as a whole if one row exists.
+// So it is tried only if none of a sample does, and not for a while after it has failed.
 func (t *transaction) tryInsert(ctx context.Context, puts batch.Rows) (bool, error) {
 	if puts.Len() < t.w.node.PieceRows || !t.w.inserts.Allows() {
 		return false, nil

@@ -18,16 +18,16 @@ import (
 //	slice 2     BEGIN, early rows ..................... cursor b -> c, late rows, COMMIT
 //	slice 3       BEGIN, early rows .................................................... cursor c -> d, late rows, COMMIT
 //
-// Early rows are those that no slice before touches. They neither wait for the locks of those slices nor
-// depend on their outcome. Whatever is committed is thus the same as if the slices were written one after the other,
-// and each moves the cursor by compare-and-set like any flush.
+// Early rows are the rows that no earlier slice touches. They neither wait for the locks of those slices nor depend on their
+// outcome. Whatever is committed is thus the same as if the slices were written one after the other, and each moves the cursor
+// by compare-and-set like any flush.
 //
-// The transactions also begin in order. So none holds a connection that an earlier one waits for, a deposed leader is
-// fenced before it locks a row, and the cursor's time rises with each commit, also where its index stays.
+// The transactions also begin in order. So no transaction holds a connection that an earlier transaction waits for, a deposed
+// leader is fenced before it locks a row, and the cursor's time rises with each commit, also where its index stays.
 //
 // Slices by key would need no late rows, but the cursor could not say what PostgreSQL has between their commits.
 
-// Connections returns the writer's share of the node's.
+// Connections returns how many of the node's connections the writer may use now; at least 1.
 func (w *Writer) Connections() int {
 	if !w.overlaps.Allows() {
 		return 1
@@ -35,7 +35,7 @@ func (w *Writer) Connections() int {
 	return max(w.node.Connections/max(int(w.node.behind.Load()), 1), 1)
 }
 
-// SetBehind says whether the writer wants a share of the connections.
+// SetBehind records whether the writer is behind. The writers that are behind divide the node's connections among themselves.
 func (w *Writer) SetBehind(behind bool) {
 	switch was := w.behind.Swap(behind); {
 	case behind && !was:
@@ -45,8 +45,9 @@ func (w *Writer) SetBehind(behind bool) {
 	}
 }
 
-// overlapFlushes returns how many are known to be committed. Unless there is an error, the caller writes the others one after
-// the other, which also finds refused rows, and is fenced if a COMMIT took effect without an answer.
+// overlapFlushes writes flushes concurrently, and returns how many are known to be committed. Unless there is an error, the
+// caller writes the remaining flushes one after the other, which also finds refused rows, and is fenced if a COMMIT took
+// effect without an answer.
 func (w *Writer) overlapFlushes(ctx context.Context, flushes []*Flush) (done int, _ error) {
 	route := Overlapped
 	if w.Cursor.Position().At < 0 {
@@ -79,7 +80,7 @@ type task struct {
 	late  batch.Effect                              // is written once those are committed
 }
 
-// overlap runs the tasks on the writer's share of the connections. It returns how many are known to be committed, and the
+// overlap runs the tasks on the connections that the writer may use. It returns how many are known to be committed, and the
 // first failure.
 func (w *Writer) overlap(ctx context.Context, tasks []task) (done int, _ error) {
 	ahead, stop := context.WithCancelCause(ctx)
@@ -163,7 +164,7 @@ func (t *transaction) commitLate(ctx context.Context, task task) error {
 	return t.commit(ctx, task.flush, func(ctx context.Context, _ batch.Effect) error { return t.addRows(ctx, task.late) })
 }
 
-// keepSerial takes one connection for a while, unless the reason has nothing to do with overlapping.
+// keepSerial limits the writer to one connection for a while, unless the reason has nothing to do with overlapping.
 func (w *Writer) keepSerial(ctx context.Context, reason error) {
 	if ctx.Err() != nil || errors.Is(reason, ErrFenced) || errors.Is(reason, ErrErased) || errors.Is(reason, errTriggersUseTables) {
 		return
@@ -175,8 +176,8 @@ func (w *Writer) keepSerial(ctx context.Context, reason error) {
 	w.shard.Logger.Info("flushes cannot overlap; the copy uses one connection for a while", "reason", reason)
 }
 
-// errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process. Flushes
-// that are slow but go on are no such thing.
+// errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process. A slow flush that makes
+// progress does not count as a deadlock.
 var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger of a later one has locked")
 
 func (t *transaction) awaitTurn(ctx context.Context, turn <-chan struct{}) error {

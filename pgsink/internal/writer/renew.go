@@ -12,8 +12,8 @@ import (
 	"headcount/pgsink/internal/batch"
 )
 
-// Stripes is how many transactions share neighbouring rows. A page has room to renew a ninth of its rows in place, and
-// gets that back with the commit.
+// Stripes is the number of transactions among which neighbouring rows are divided. A page has room to renew a ninth of its
+// rows in place, and regains that room with the commit.
 const Stripes = 12
 
 const (
@@ -32,8 +32,8 @@ WHERE u.id = excluded.id AND (u.id, u.segment) >= (excluded.id, excluded.segment
 
 func (w *Writer) sampleRows() int { return w.node.PieceRows / 8 }
 
-// renewsPages reports whether a sample of the puts renews rows that lie side by side, as those of a list do that is imported again.
-// A job's flushes are left alone: a sweep has its own stripes, and no job may touch a user whose erasure has overtaken it.
+// renewsPages reports whether a sample of the puts renews rows that lie side by side, as when a list is imported again. A
+// job's flushes are left alone: a sweep has its own stripes, and no job may touch a user whose erasure has overtaken it.
 func (w *Writer) renewsPages(ctx context.Context, flushes []*Flush) (yes bool) {
 	puts := flushes[0].Effect.Puts
 	isLarge := puts.Len() >= 2*w.sampleRows() && puts.Len()*len(flushes) >= Stripes*w.sampleRows()
@@ -86,7 +86,7 @@ func (w *Writer) renew(ctx context.Context, flushes []*Flush) {
 // renewal is the puts of one flush.
 type renewal struct {
 	puts    batch.Rows
-	stripes [Stripes][]int // the indexes of those that may go ahead of the flush
+	stripes [Stripes][]int // the indexes of the puts that may go ahead of the flush
 	done    []bool
 }
 

@@ -17,7 +17,7 @@ const (
 	expandSegmentsMax = 1_000 // are read for one batch, each in a round trip
 )
 
-// Expand is [batch.Batch.Expand] for a batch that follows the cursor. If it returns no entry, the first needs a job.
+// Expand is [batch.Batch.Expand] for a batch that follows the cursor. If it returns no entry, the first entry needs a job.
 func (w *Writer) Expand(ctx context.Context, b batch.Batch) (batch.Batch, error) {
 	titles := batch.ChangedSegments(b.Records)
 	if titles == nil {
@@ -43,7 +43,7 @@ const (
 	sqlAlsoChunked = ` UNION SELECT convert_to(segment, 'UTF8') FROM headcount_drafts WHERE expiries IS NOT NULL`
 )
 
-// readSmall reads the segments in order. It stops at one that is large, has chunks or rows in the quarantine, or a title
+// readSmall reads the segments in order. It stops at a segment that is large, has chunks or rows in the quarantine, or a title
 // that the database cannot store, or with which all would have more rows than a batch.
 func (w *Writer) readSmall(ctx context.Context, tx pgx.Tx, titles []string, small batch.Segments) error {
 	s := database.SQL(sqlQuarantined, asBytes(titles))

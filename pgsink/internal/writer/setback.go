@@ -13,7 +13,8 @@ import (
 // again. A job does not: it leaves out a user whose erasure overtakes it, so a receiver that has had that user from the lost
 // run would keep them. Webhooks therefore get a reset if a job on a watched segment may run a second time.
 
-// NoteSetBack follows [Cursor.Open]. acked was read before that, and reach bounds what any leader has flushed.
+// NoteSetBack records whether PostgreSQL has lost writes, for [Writer.OwesReset]. Call it after [Cursor.Open], with an acked
+// that was read before Open. reach bounds what any leader has flushed.
 func (w *Writer) NoteSetBack(ctx context.Context, acked uint64, reach func(context.Context) (uint64, error)) error {
 	if !w.Cursor.compared { // later, the cursor is behind for as long as the same loss is being repaired
 		w.Cursor.compared, w.Cursor.wentBack = true, w.Cursor.Position().At.Index() < acked
@@ -36,7 +37,7 @@ func (w *Writer) OwesReset() bool {
 	})
 }
 
-// ResetWebhooks does a flush that takes their positions away.
+// ResetWebhooks commits a flush that discards the positions of the webhooks.
 func (w *Writer) ResetWebhooks(ctx context.Context) error {
 	err := w.Write(ctx, Flush{To: w.Cursor.Position(), FeedSQL: feed.SQLResetWebhooks})
 	if err == nil {

@@ -13,7 +13,7 @@ import (
 // which has plain IDs.
 //
 // Lifting a suppression deletes its row, and leaves a note for good. A resync keeps the suppressions that only the cluster
-// has, so without the note, a backup from before would bring this one back.
+// has, so without the note, a backup from before would bring the lifted suppression back.
 
 // Fingerprint names a hash key without revealing it.
 func Fingerprint(hashKey [16]byte) []byte {

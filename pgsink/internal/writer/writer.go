@@ -37,7 +37,7 @@ type Node struct {
 	PieceRows   int // of a round trip; the least sizes for the routes follow from it
 	Connections int // for catching up
 	LockTimeout time.Duration
-	Took        func(Route) // counts
+	Took        func(Route) // is called for each use of a route, for the metrics
 
 	behind     atomic.Int64 // writers whose last batch was large: they share the Connections
 	drafts     drafts.Sizes
@@ -60,10 +60,10 @@ const (
 	Swept           Route = "sweep"
 )
 
-// Routes are all of them.
+// Routes lists every [Route].
 var Routes = []Route{Inserted, Renewed, RenewedInSlices, Overlapped, OverlappedInJob, Bisected, Chunked, Expanded, Swept}
 
-// Shard is what a writer needs to know of its own.
+// Shard is what a writer needs to know about the shard that it copies.
 type Shard struct {
 	Incarnation string
 	Number      uint32
@@ -110,8 +110,8 @@ func (w *Writer) Refresh(ctx context.Context) error {
 // Flush is one transaction.
 type Flush struct {
 	To         Position
-	Entry      uint64 // the last one with rows in it; 0 if it copies none
-	OutboxRows int    // that it passes
+	Entry      uint64 // the last entry with rows in the flush; 0 if it copies no entry
+	OutboxRows int    // the outbox rows that the flush moves the cursor past
 	Effect     batch.Effect
 	Changes    []batch.Change // that the effect is a part of
 	Note       Note
@@ -124,14 +124,14 @@ type Flush struct {
 	events          *feed.Recording    // of the steps
 }
 
-// Write does a flush. Unless it is [ErrFenced], an error leaves open what happened.
+// Write commits one flush. After [ErrFenced] nothing took effect; after other errors the outcome may be unknown.
 func (w *Writer) Write(ctx context.Context, f Flush) error {
 	_, err := w.WriteAll(ctx, []*Flush{&f})
 	return err
 }
 
-// WriteAll commits flushes in order, by the routes that suit them, and returns how many are known to be committed.
-// They are those of [Writer.Flushes], or have no user in common. All have the same Unless.
+// WriteAll commits flushes in order, by the routes that suit them, and returns how many are known to be committed. The flushes
+// must come from [Writer.Flushes], or have no user in common. All must have the same Unless.
 func (w *Writer) WriteAll(ctx context.Context, flushes []*Flush) (done int, err error) {
 	if len(flushes) > 1 && !w.behind.Load() {
 		w.SetBehind(true)
@@ -181,13 +181,13 @@ func (w *Writer) write(ctx context.Context, f Flush) error {
 	return nil
 }
 
-// RowsMax bounds a batch and a statement. It is less than the node's while PostgreSQL is too slow for that.
+// RowsMax bounds a batch and a statement. It is less than [Node.RowsMax] while PostgreSQL is too slow for that many rows.
 func (w *Writer) RowsMax() int { return int(w.rowsMax.Load()) }
 
 func (w *Writer) pieceRows() int { return min(w.RowsMax(), w.node.PieceRows) }
 
-// resize fits the next batches to how one went. A statement that is too slow costs its whole time limit, so they double
-// only if that leaves room. A flush may also take long although no statement does, because many rows are refused.
+// resize fits the next batches to how the last flush went. A statement that is too slow costs its whole time limit, so they
+// double only if that leaves room. A flush may also take long although no statement does, because many rows are refused.
 func (w *Writer) resize(took time.Duration, err error) {
 	rows := w.RowsMax()
 	switch limit := w.node.DB.StatementMax(); {
@@ -212,7 +212,7 @@ func (w *Writer) Plan(b batch.Batch, rowsMax int) []batch.Slice {
 	return b.Slices(connections, w.node.Feed.Facts().Now)
 }
 
-// Flushes returns those that move the cursor over the slices of a [Writer.Plan].
+// Flushes returns the flushes that move the cursor over the slices of a [Writer.Plan].
 func (w *Writer) Flushes(ctx context.Context, all []batch.Slice) []*Flush {
 	flushes := make([]*Flush, len(all))
 	for i, s := range all {
@@ -224,7 +224,7 @@ func (w *Writer) Flushes(ctx context.Context, all []batch.Slice) []*Flush {
 	return flushes
 }
 
-// WriteSlices writes their [Writer.Flushes].
+// WriteSlices commits the [Writer.Flushes] of the slices, in order.
 func (w *Writer) WriteSlices(ctx context.Context, all []batch.Slice) error {
 	_, err := w.WriteAll(ctx, w.Flushes(ctx, all))
 	return err
