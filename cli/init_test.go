@@ -2,8 +2,8 @@ package cli
 
 import (
 	"bytes"
-	"io/fs"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"

@@ -24,8 +24,11 @@ func likelyMistakes(c *config.Config) (warnings []string) {
 		key   string
 		value time.Duration
 	}{
-		{"postgres.retention", c.Postgres.Retention}, {"changes.keep", c.Changes.Keep}, {"cluster.purge_within", c.Cluster.PurgeWithin},
-		{"write.default_lifetime", c.Write.DefaultLifetime}, {"write.lifetime_max", c.Write.LifetimeMax},
+		{"postgres.retention", c.Postgres.Retention},
+		{"changes.keep", c.Changes.Keep},
+		{"cluster.purge_within", c.Cluster.PurgeWithin},
+		{"write.default_lifetime", c.Write.DefaultLifetime},
+		{"write.lifetime_max", c.Write.LifetimeMax},
 	} {
 		const monthsMax = 36
 		if minutes := int(length.value / time.Minute); length.value%time.Minute == 0 && 0 < minutes && minutes <= monthsMax {
