@@ -38,5 +38,5 @@
 // # Concurrency
 //
 // Every method may be called from any goroutine. [Transport.Close] ends every
-// connection and waits for every goroutine that the transport started.
+// connection but Raft's streams, and waits for every goroutine that the transport started.
 package transport
