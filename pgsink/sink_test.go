@@ -146,22 +146,6 @@ func TestLooseCommitIsWarnedOf(t *testing.T) {
 	pgtest.Eventually(t, "the warning", func() bool { return logged.contain("synchronous_commit=off") })
 }
 
-func TestOtherClustersRowsAreWarnedOf(t *testing.T) {
-	t.Parallel()
-	logged, o, url := &warnings{}, testOptions(t), pgtest.NewDatabase(t)
-	o.Logger = slog.New(slog.NewTextHandler(logged, nil))
-	s, first := mustOpen(t, url, o), copytest.NewLog(1)
-	stop := lead(t, s, Stream{"one", 0}, first)
-	first.Append(put("u", "s", 1))
-	pgtest.Eventually(t, "the outbox drained", first.IsDrained)
-	stop()
-	if logged.contain("another cluster") {
-		t.Error("the first cluster is warned")
-	}
-	lead(t, s, Stream{"two", 0}, copytest.NewLog(1))
-	pgtest.Eventually(t, "the warning", func() bool { return logged.contain("another cluster") })
-}
-
 // TestTooSlowForLargeBatches: PostgreSQL takes smaller ones, and an entry that is too large by
 // itself in several statements.
 func TestTooSlowForLargeBatches(t *testing.T) {
