@@ -28,16 +28,16 @@ type loadCommand struct {
 	connections  int           // in all, spread over the nodes
 	duration     time.Duration // of each run
 	rate         float64       // requests/s of all connections; 0: a closed loop
-	beside       float64       // single POSTs/s to the cluster during the reads or the sweep; 0: none
+	beside       float64       // single POSTs/s to the cluster during the reads or the series of --senders; 0: none
 	runs         int
 	alone        bool // without the handlers that do nothing
 	htmlPath     string
-	sweep        sweepOptions
+	series       seriesOptions
 }
 
 func (c *loadCommand) define(flags *flag.FlagSet) {
 	c.cluster.define(flags)
-	c.sweep.define(flags)
+	c.series.define(flags)
 	defineWorkload(flags, &c.load, 1_000_000)
 	flags.StringVar(&c.against.Program, "against", "", "another headcount `program`: each run measures a cluster of --headcount and one of this, one after the other")
 	flags.StringVar(&c.against.Secure, "secure", "", "`locks`: each run measures a cluster without any, and one with tokens, or with tls on all ports as well, each beside a handler that does nothing")
@@ -52,7 +52,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	flags.DurationVar(&c.duration, "duration", 10*time.Second, "how long the cluster is driven in each run; the baseline takes about as long again")
 	flags.BoolVar(&c.load.Counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
 	flags.Float64Var(&c.rate, "rate", 0, "`requests` per second, due at fixed instants from which their latency counts; 0: each connection sends its next request after the last reply")
-	flags.Float64Var(&c.beside, "beside", 0, "with --counts or --sweep: single `writes` per second to the cluster all the while, also while the handler that does nothing is driven")
+	flags.Float64Var(&c.beside, "beside", 0, "with --counts or --senders: single `writes` per second to the cluster all the while, also while the handler that does nothing is driven")
 	flags.Float64Var(&c.load.Reads, "reads", 0, "`share` of the requests, from 0 to 1, that read the count of one segment instead of writing")
 	flags.IntVar(&c.runs, "runs", 1, "how often to measure")
 	flags.StringVar(&c.htmlPath, "html", "", "write a page with the figures over time to this `file` too")
@@ -60,8 +60,8 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 }
 
 func (c *loadCommand) validate() error {
-	if c.sweep.senders != nil {
-		return c.validateSweep()
+	if c.series.senders != nil {
+		return c.validateSeries()
 	}
 	c.alone = c.alone || c.againstOrder || c.against.Program != "" || c.against.Secure == "tokens" || c.reshapes()
 	if c.cluster.urls != "" {
@@ -76,8 +76,8 @@ func (c *loadCommand) validate() error {
 		return errors.New("--nodes, --against-nodes, --against-set, --fill and --idle are for clusters that are started: leave out --url")
 	case c.againstOrder && (c.load.Ordered || c.against.Program != "" || c.against.Secure != ""):
 		return errors.New("--against-order goes without --order, --against and --secure")
-	case c.sweep.form != string(drive.NDJSON) || c.sweep.through != "all":
-		return errors.New("--body and --through go with --sweep")
+	case c.series.form != string(drive.NDJSON) || c.series.through != "all":
+		return errors.New("--body and --through go with --senders")
 	case c.beside > 0 && !c.load.Counts:
 		return errors.New("--beside writes while --counts reads: give both of them")
 	case c.load.Counts && (c.load.Reads > 0 || c.load.Bulk > 0):
@@ -98,8 +98,8 @@ func (c *loadCommand) validate() error {
 func (c *loadCommand) starts() *local.Options { return c.cluster.starts() }
 
 func (c *loadCommand) run(ctx context.Context, errs io.Writer) (report.Report, error) {
-	if c.sweep.senders != nil {
-		return c.runSweep(ctx, errs)
+	if c.series.senders != nil {
+		return c.runSeries(ctx, errs)
 	}
 	if !c.load.Counts || c.beside > 0 {
 		defer c.cluster.tidy(ctx, c.load, errs)

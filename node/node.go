@@ -51,16 +51,16 @@ type Node struct {
 	document    *document.Keeper
 	peers       *peers.Peers
 	groups      *groups.Groups
-	handover    *handover.Keeper
+	handover    *handover.Controller
 	topology    *topology.Topology
 	shards      *shards.Set
 	memberLists *memberlists.Database // nil: there is no PostgreSQL
 	reader      *read.Reader
-	audiences   *audiences.Keeper
+	audiences   *audiences.Service
 	capacity    *capacity.Guard
 	disks       *diskroom.Guard
 	checks      *checks.Checker
-	uploads     *uploads.Keeper
+	uploads     *uploads.Coordinator
 	replacer    *replace.Replacer
 	resyncs     *resync.Runner
 	health      *health.Monitor
@@ -158,7 +158,7 @@ func (n *Node) assemble() (err error) {
 		Every: o.CheckEvery, Database: n.memberLists,
 		Clock: n.clock, Document: n.document, Peers: n.peers, Topology: n.topology, Shards: n.shards, Reader: n.reader, Logger: o.Logger,
 	}
-	n.uploads = &uploads.Keeper{
+	n.uploads = &uploads.Coordinator{
 		Clock: n.clock, Document: n.document, Topology: n.topology, Shards: n.shards, Reader: n.reader, Capacity: n.capacity, Logger: o.Logger,
 	}
 	n.replacer = &replace.Replacer{

@@ -80,7 +80,7 @@ type Options struct {
 	// Feed is the feed of changes in PostgreSQL. nil: there is none.
 	Feed *feed.Feed
 	// Seat keeps other clusters out of this cluster's database, and this cluster out of theirs. nil: there is no such check.
-	Seat *seat.Keeper
+	Seat *seat.Claimant
 	// MembersURL is the URL of the PostgreSQL database, for member lists. "": members cannot be listed.
 	MembersURL string
 	// Connections is the budget of PostgreSQL connections that member lists share with Copy and Feed. nil: they do not give

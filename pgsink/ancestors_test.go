@@ -9,7 +9,7 @@ import (
 	"headcount/internal/testenv/pgtest"
 )
 
-// The parent's sweep has its snapshot before the child erases anybody, unless it has a new leader.
+// The parent's job has its snapshot before the child erases anybody, unless it has a new leader.
 func TestAChildOvertakesTheJobOfItsParent(t *testing.T) {
 	t.Parallel()
 	for _, leaders := range []string{"stay", "change"} {

@@ -19,7 +19,7 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// Two shards with competing leaders, a keeper and a reader run at once. Every membership gets exactly the model's events.
+// Two shards with competing leaders, the feed's maintainer and a reader run at once. Every membership gets exactly the model's events.
 // Only if an erasure overtakes a large change may the user's earlier events be left out.
 func TestFeedEqualsTheModel(t *testing.T) {
 	testenv.Slow(t)
@@ -38,7 +38,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 	pgtest.Exec(t, w.URL, modelFaults)
 	url := w.URL + []string{"&default_query_exec_mode=exec", ""}[seed%2]
 	s := w.open(url, modelOptions(t, 40))
-	nodes := []*Sink{s, w.open(url, modelOptions(t, 3))} // with flushes that overlap, and with sweeps
+	nodes := []*Sink{s, w.open(url, modelOptions(t, 3))} // with flushes that overlap, and with jobs
 	var leaders []func()
 	elect := func() { // a new leader tries the routes again that have failed
 		for _, stop := range leaders {
@@ -206,7 +206,7 @@ func TestRowIsFoundByItsKeyDespiteStaleStatistics(t *testing.T) {
 	}
 }
 
-// A renewal passes another one that has the feed's lock, but not the keeper, who then fences it by moving the horizon.
+// A renewal passes another one that has the feed's lock, but not the maintainer, which then fences it by moving the horizon.
 func TestRenewalsShareTheLockOfTheFeed(t *testing.T) {
 	t.Parallel()
 	w := newWatching(t, 1)

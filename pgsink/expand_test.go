@@ -83,7 +83,7 @@ func TestASplitBetweenChanges(t *testing.T) {
 	}
 }
 
-// TestSmallAndLargeSegmentsKeepTheirOrder: in a backlog, changes that fold alternate with those that need a sweep.
+// TestSmallAndLargeSegmentsKeepTheirOrder: in a backlog, changes that fold alternate with those that need a job.
 func TestSmallAndLargeSegmentsKeepTheirOrder(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -23,7 +23,7 @@ type night struct {
 	stop     func()
 	model    memberships
 	after    string       // in the feed
-	scanning sync.RWMutex // stops a sweep while it lists members
+	scanning sync.RWMutex // stops a job's worker while it lists members
 }
 
 func newNight(t *testing.T) *night {
@@ -68,7 +68,7 @@ func (n *night) hear(events ...string) {
 	n.after = n.Expect(n.sink, n.after, events...)
 }
 
-// hold writes a change, and keeps its sweep from listing until release is called.
+// hold writes a change, and keeps its job's worker from listing until release is called.
 func (n *night) hold(change fsm.Record) (release func()) {
 	n.scanning.Lock()
 	release = sync.OnceFunc(n.scanning.Unlock)
@@ -156,8 +156,8 @@ func TestAnErasureReachesDrafts(t *testing.T) {
 	n.settle()
 }
 
-// The standby has the same cursor, but lacks pieces of the sweep.
-func TestASweepNoticesThatPiecesAreLost(t *testing.T) {
+// The standby has the same cursor, but lacks pieces of the job.
+func TestAJobNoticesThatPiecesAreLost(t *testing.T) {
 	n := newNight(t)
 	n.write(copytest.Listing("old", 1, 30, farOff)...)
 	n.settle()
@@ -177,7 +177,7 @@ CREATE TRIGGER fail_over AFTER DELETE ON users EXECUTE FUNCTION fail_over()`)
 }
 
 // An earlier release has deleted the old members, and renamed one of the new.
-func TestTheSweepOfAnEarlierReleaseIsFinished(t *testing.T) {
+func TestTheJobOfAnEarlierReleaseIsFinished(t *testing.T) {
 	n := newNight(t)
 	n.write(append(copytest.Listing("old", 1, 9, farOff), copytest.Listing("new", 5, 14, farOff+1)...)...)
 	n.settle()

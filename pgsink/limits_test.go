@@ -15,7 +15,7 @@ import (
 	"headcount/pgsink/internal/migrate"
 )
 
-// The sweep fails at the row of one member, while other writes succeed.
+// The job fails at the row of one member, while other writes succeed.
 func TestAJobThatKeepsFailingIsReportedAndOvertaken(t *testing.T) {
 	testenv.Slow(t)
 	n := newNight(t)

@@ -114,12 +114,12 @@ type Sink struct {
 	o        Options
 	db       database.DB
 	health   database.DB // for [Sink.WatchLosses] and the seat, which must not wait behind flushes
-	seat     *seat.Keeper
+	seat     *seat.Claimant
 	feed     *feed.Feed
 	schema   *migrate.Schema
 	writers  *writer.Node
 	comparer *diff.Comparer
-	upkeep   *upkeep.Keeper
+	upkeep   *upkeep.Cleaner
 	stats    stats
 	losses   atomic.Pointer[lossesReading] // the last one
 }
@@ -163,7 +163,7 @@ func Open(url string, o Options) (*Sink, error) {
 		DB: s.db, Schema: s.schema, Feed: s.feed, Took: s.stats.tookRoute,
 		RowsMax: o.FlushRowsMax, PieceRows: o.pieceRows, Connections: o.Connections, LockTimeout: o.LockTimeout,
 	}
-	s.upkeep = &upkeep.Keeper{
+	s.upkeep = &upkeep.Cleaner{
 		DB: s.db, Schema: s.schema, Logger: o.Logger, Now: func() int64 { return s.feed.Facts().Now },
 		Retention: o.Retention, Every: o.RetentionEvery, Pause: o.RetentionPause, Deleted: s.stats.retired.Add,
 	}
@@ -180,9 +180,9 @@ func (s *Sink) Close() {
 // Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
 func (s *Sink) Feed() *feed.Feed { return s.feed }
 
-// Seat returns the keeper of the seat, which keeps a second cluster out of the Sink's database once a node has been given the
-// keeper.
-func (s *Sink) Seat() *seat.Keeper { return s.seat }
+// Seat returns the claimant of the seat. Once a node has been given the claimant, it keeps a second cluster out of the
+// Sink's database.
+func (s *Sink) Seat() *seat.Claimant { return s.seat }
 
 // Database returns the Sink's database for reading back what was copied to it.
 func (s *Sink) Database() resync.Database { return readback.Reader{DB: s.db, Schema: s.schema} }

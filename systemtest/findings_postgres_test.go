@@ -37,8 +37,8 @@ func wantLasting(c *harness.Cluster, codes ...finding.Code) {
 	}
 }
 
-// findingsKeeper waits until a running node leads the cluster group, which records the findings.
-func findingsKeeper(c *harness.Cluster) (leader *harness.Node) {
+// findingsRecorder waits until a running node leads the cluster group, which records the findings.
+func findingsRecorder(c *harness.Cluster) (leader *harness.Node) {
 	c.T.Helper()
 	harness.Eventually(c.T, 20*time.Second, "a leader of the cluster group", func() error {
 		view, err := harness.GetCluster(c.T.Context(), c.Running()[0].Base)
@@ -154,8 +154,8 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	lasting := []finding.Code{finding.PostgresGap, finding.RowsRefused, finding.OutboxFull}
 	c.AwaitFinding(finding.PostgresDown, "")
 	c.AwaitFinding(finding.OutboxFull, "")
-	c.Kill(findingsKeeper(c))
-	findingsKeeper(c)
+	c.Kill(findingsRecorder(c))
+	findingsRecorder(c)
 	wantLasting(c, lasting...)
 	c.Kill(c.Running()...)
 	c.StartAll()

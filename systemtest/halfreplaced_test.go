@@ -28,7 +28,7 @@ type midway struct {
 // Sizes of the list.
 const (
 	expandedList = 100
-	sweptList    = 5200
+	jobList      = 5200
 )
 
 func startMidway(t *testing.T, size int, settings map[string]string) *midway {
@@ -145,7 +145,7 @@ func (m *midway) eraseOthers() {
 const saysIncomplete = `replacement in 1 of the segments, such as ["optout"]`
 
 func TestHalfAReplacementOutlastsTwoRestores(t *testing.T) {
-	m := startMidway(t, sweptList, nil)
+	m := startMidway(t, jobList, nil)
 	m.stall(m.replace)
 	m.restore(m.backup)
 	m.wantIncomplete()
@@ -196,7 +196,7 @@ func TestHalfAnEmptyingAfterARestore(t *testing.T) {
 }
 
 func TestOlderDisksRepeatNoJob(t *testing.T) {
-	m := startMidway(t, sweptList, nil)
+	m := startMidway(t, jobList, nil)
 	m.stall(m.replace)
 	disk := m.copyDisk()
 	m.release()
@@ -209,7 +209,7 @@ func TestOlderDisksRepeatNoJob(t *testing.T) {
 
 // The second restore finds the job done, and its draft gone.
 func TestARestoredJobUndoesNoErasure(t *testing.T) {
-	m := startMidway(t, sweptList, nil)
+	m := startMidway(t, jobList, nil)
 	m.stall(func() { m.load("optout", m.next[:len(m.next)-50], "--replace") })
 	m.load("optout", m.next[len(m.next)-50:])
 	m.run("wrote", "backup", "--to", m.backup)
@@ -223,7 +223,7 @@ func TestARestoredJobUndoesNoErasure(t *testing.T) {
 }
 
 func TestASplitHoldsUpNoErasure(t *testing.T) {
-	m := startMidway(t, sweptList, nil)
+	m := startMidway(t, jobList, nil)
 	m.stall(func() { m.load("optout", m.next[:len(m.next)-50], "--replace") })
 	m.load("optout", m.next[len(m.next)-50:])
 	m.run("4 shards", "split", "4")

@@ -153,17 +153,17 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "the feed has the new members of a large replacement leave",
-		file: "pgsink/internal/jobs/sweep.go", old: "Expiry: max(m.New, 0)", new: "Expiry: 0",
+		file: "pgsink/internal/jobs/worker.go", old: "Expiry: max(m.New, 0)", new: "Expiry: 0",
 		test: "./pgsink -short",
 	},
 	{
 		name: "a large replacement brings back a user whose erasure has overtaken it",
-		file: "pgsink/internal/jobs/sweep.go", old: "(id)) > s.job.Entry", new: "(id)) > s.job.Entry<<32",
+		file: "pgsink/internal/jobs/worker.go", old: "(id)) > w.job.Entry", new: "(id)) > w.job.Entry<<32",
 		test: "./pgsink -short",
 	},
 	{
 		name: "the feed reports expiries ahead of the outbox",
-		file: "internal/pg/feed/keeper.go", old: "min(oldest, ", new: "min(oldest|1<<40, ",
+		file: "internal/pg/feed/maintainer.go", old: "min(oldest, ", new: "min(oldest|1<<40, ",
 		test: "./systemtest -run TestChangesAwaitARenewalInTheOutbox",
 	},
 	{

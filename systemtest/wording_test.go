@@ -157,7 +157,7 @@ func TestWordingDoesNotMatterToABackup(t *testing.T) {
 }
 
 func TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails(t *testing.T) {
-	m := startMidway(t, sweptList, nil)
+	m := startMidway(t, jobList, nil)
 	m.stall(m.replace)
 	m.c.AwaitFinding(finding.PostgresDown, "")
 	harness.Eventually(t, time.Minute, "the title in the finding", func() error {

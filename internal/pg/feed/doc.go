@@ -1,14 +1,14 @@
 // Package feed keeps, in PostgreSQL, who entered and who left the watched segments. docs/CHANGES.md is its manual, and
 // migration 8 of package pgsink has its tables and functions.
 //
-//	flush    Watches.Begin ─> Replay.Record ─┐
-//	                                         ├─> headcount_record ─> events ─> Feed.Read
-//	keeper   horizon ─> headcount_expire ────┘                       timers
+//	flush       Watches.Begin ─> Replay.Record ─┐
+//	                                            ├─> headcount_record ─> events ─> Feed.Read
+//	maintainer  horizon ─> headcount_expire ────┘                       timers
 //
 // # Timers
 //
 // A watched membership has a timer from its "entered" to its "left", so the two alternate. A timer is due no later than
-// the expiry. A renewal leaves it alone: when it is due, the keeper looks at the row, and moves it on or reports the
+// the expiry. A renewal leaves it alone: when it is due, the maintainer looks at the row, and moves it on or reports the
 // expiry. Those who were members when the watch began get their timers in the background, which is called seeding. Until
 // that is done, rows stand in for missing timers, and none of the watch goes off.
 //

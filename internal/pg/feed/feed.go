@@ -22,7 +22,7 @@ const (
 // Options of [Open].
 type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
-	Seat    *seat.Keeper                // nil: any cluster may use the database
+	Seat    *seat.Claimant              // nil: any cluster may use the database
 	Keep    time.Duration               // how long events are kept; default 7 days
 	Dir     string                      // takes the list of a segment's members while they are seeded
 	Budget  *pgurl.Budget               // see [pgurl.PoolOptions]
@@ -64,14 +64,14 @@ type Feed struct {
 	// Cluster is set once, before any use. Without it, flushes follow the watches that the database has.
 	Cluster Cluster
 
-	o        Options
-	pool     *pgurl.Pool
-	readers  *pgurl.Pool
-	reading  chan struct{} // holds an element for each connection of a reader
-	aligning chan struct{} // a lock
-	keeper   atomic.Pointer[keeper]
-	inUse    atomic.Bool   // a keeper has found that the database has had a watch
-	events   atomic.Uint64 // that this node's keepers have seen added
+	o          Options
+	pool       *pgurl.Pool
+	readers    *pgurl.Pool
+	reading    chan struct{} // holds an element for each connection of a reader
+	aligning   chan struct{} // a lock
+	maintainer atomic.Pointer[maintainer]
+	inUse      atomic.Bool   // a maintainer has found that the database has had a watch
+	events     atomic.Uint64 // that this node's maintainers have seen added
 }
 
 // Open returns the feed of the database at url. It does not connect, so PostgreSQL need not be up.

@@ -24,15 +24,15 @@ type seeding struct {
 }
 
 // seed gives new watches their timers.
-func (k *keeper) seed(ctx context.Context) error {
+func (mt *maintainer) seed(ctx context.Context) error {
 	var all []seeding
-	err := k.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) (err error) {
+	err := mt.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) (err error) {
 		rows, _ := tx.Query(ctx, `SELECT number, since, segment, seeding FROM headcount_watches WHERE seeding IS NOT NULL`)
 		all, err = pgx.CollectRows(rows, pgx.RowToStructByPos[seeding])
 		return err
 	})
 	for _, s := range all {
-		if err := k.seedOne(ctx, s); err != nil {
+		if err := mt.seedOne(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -44,10 +44,10 @@ const sqlSeed = `SELECT coalesce((SELECT headcount_seed(number, $2, $3) FROM hea
 
 // seedOne sorts the members on the node's disk. PostgreSQL may have no room for that, and a snapshot that stayed open
 // would keep it from renewing rows in place.
-func (k *keeper) seedOne(ctx context.Context, s seeding) error {
-	members := disksort.New(k.o.Dir)
+func (mt *maintainer) seedOne(ctx context.Context, s seeding) error {
+	members := disksort.New(mt.o.Dir)
 	defer members.Close()
-	if err := k.list(ctx, s, members); err != nil {
+	if err := mt.list(ctx, s, members); err != nil {
 		return err
 	}
 	for {
@@ -55,7 +55,7 @@ func (k *keeper) seedOne(ctx context.Context, s seeding) error {
 		if err != nil {
 			return err
 		}
-		if moved, err := k.do(ctx, sqlSeed, s.Number, s.After, ids, s.Title, s.Since); err != nil || !moved || len(ids) == 0 {
+		if moved, err := mt.do(ctx, sqlSeed, s.Number, s.After, ids, s.Title, s.Since); err != nil || !moved || len(ids) == 0 {
 			return err
 		}
 		s.After = ids[len(ids)-1]
@@ -81,11 +81,11 @@ func nextPiece(members *disksort.Sorter) (ids []string, _ error) {
 const sqlStoredID = `convert_to(id, 'SQL_ASCII')`
 
 // list adds a record for each member that is left: the ID as it is stored, a zero, and the ID.
-func (k *keeper) list(ctx context.Context, s seeding, to *disksort.Sorter) error {
+func (mt *maintainer) list(ctx context.Context, s seeding, to *disksort.Sorter) error {
 	ctx, cancel := context.WithTimeout(ctx, listMax)
 	defer cancel()
 	whole := pgurl.Tx{Snapshot: true, Settings: map[string]string{"statement_timeout": "0", "cursor_tuple_fraction": "1"}}
-	return k.pool.Transact(ctx, whole, func(tx pgx.Tx) error {
+	return mt.pool.Transact(ctx, whole, func(tx pgx.Tx) error {
 		table, err := pglayout.Read(ctx, tx)
 		if err != nil {
 			return err

@@ -53,22 +53,22 @@ SELECT true`
 )
 
 // tidy deletes what is old. It works in rounds, so that a reader has time to get away from the oldest events.
-func (k *keeper) tidy(ctx context.Context) error {
-	c := k.Cluster.Facts()
+func (mt *maintainer) tidy(ctx context.Context) error {
+	c := mt.Cluster.Facts()
 	margin := min(c.PurgeWithin/2, 3600)
-	if time.Since(k.tidied) < min(k.o.Keep/10, time.Duration(margin)*time.Second/3) {
+	if time.Since(mt.tidied) < min(mt.o.Keep/10, time.Duration(margin)*time.Second/3) {
 		return nil
 	}
 	if !c.Certain {
 		return errDoubt
 	}
-	if err := k.repeat(ctx, sqlPurge, c.Now-c.PurgeWithin+margin); err != nil {
+	if err := mt.repeat(ctx, sqlPurge, c.Now-c.PurgeWithin+margin); err != nil {
 		return err
 	}
-	if err := k.repeat(ctx, sqlTrim, c.Now-int64(k.o.Keep.Seconds())); err != nil {
+	if err := mt.repeat(ctx, sqlTrim, c.Now-int64(mt.o.Keep.Seconds())); err != nil {
 		return err
 	}
-	k.tidied = time.Now()
-	_, err := k.do(ctx, sqlTrimDays, c.Now-daysKept*86400)
+	mt.tidied = time.Now()
+	_, err := mt.do(ctx, sqlTrimDays, c.Now-daysKept*86400)
 	return err
 }

@@ -31,7 +31,7 @@ const (
 // long for a lock, because the checks of the database's health need the same connection.
 var renewing = pgurl.Tx{Settings: map[string]string{"synchronous_commit": "off", "lock_timeout": "500ms"}}
 
-// Cluster is what a [Keeper] needs of its node.
+// Cluster is what a [Claimant] needs of its node.
 type Cluster interface {
 	// Seat returns this node's seat. It has no incarnation while the node is in no cluster.
 	Seat() pglayout.Seat
@@ -47,8 +47,8 @@ type Cluster interface {
 	Now() int64
 }
 
-// Keeper keeps a node's seat. Any goroutine may use it.
-type Keeper struct {
+// Claimant claims the seat for a node's cluster, and keeps it. Any goroutine may use it.
+type Claimant struct {
 	// Cluster is set once, before any use. Without it, there are no seats, and any cluster may use the database.
 	Cluster Cluster
 
@@ -64,36 +64,36 @@ type Keeper struct {
 	decided   atomic.Bool // the last look has ended with a seat, or with keptOut
 }
 
-// New returns a Keeper that has no seat yet.
-func New(pool *pgurl.Pool, logger *slog.Logger) *Keeper {
-	return &Keeper{pool: pool, logger: logger, turn: make(chan struct{}, 1)}
+// New returns a Claimant that has no seat yet.
+func New(pool *pgurl.Pool, logger *slog.Logger) *Claimant {
+	return &Claimant{pool: pool, logger: logger, turn: make(chan struct{}, 1)}
 }
 
 // Guard returns the statement that checks the seat, with a leading semicolon so that it can follow a [pglayout.Guard]. It returns
 // "" if there are no seats.
-func (k *Keeper) Guard() string {
-	if k == nil || k.Cluster == nil {
+func (cl *Claimant) Guard() string {
+	if cl == nil || cl.Cluster == nil {
 		return ""
 	}
-	places, _ := k.Cluster.Places()
-	return ";" + pglayout.SeatGuard(k.Cluster.Seat().Incarnation, places)
+	places, _ := cl.Cluster.Places()
+	return ";" + pglayout.SeatGuard(cl.Cluster.Seat().Incarnation, places)
 }
 
 // Keep takes a seat when it may, and renews it, until ctx ends.
-func (k *Keeper) Keep(ctx context.Context) {
+func (cl *Claimant) Keep(ctx context.Context) {
 	wait.Every(ctx, lookEvery, func() {
-		if _, err := k.look(ctx); err != nil {
-			k.logger.Debug("this node's seat in PostgreSQL is not renewed", "err", err) // the copy and the findings say why
+		if _, err := cl.look(ctx); err != nil {
+			cl.logger.Debug("this node's seat in PostgreSQL is not renewed", "err", err) // the copy and the findings say why
 		}
 	})
 }
 
 // Findings says that the cluster is kept out, if it is. known is false while that is not decided.
-func (k *Keeper) Findings() (found []finding.Finding, known bool) {
-	if f := k.keptOut.Load(); f != nil {
+func (cl *Claimant) Findings() (found []finding.Finding, known bool) {
+	if f := cl.keptOut.Load(); f != nil {
 		found = append(found, *f)
 	}
-	return found, k.decided.Load()
+	return found, cl.decided.Load()
 }
 
 // KeptOut is the error of a cluster whose database belongs to another.
@@ -103,10 +103,10 @@ func (e *KeptOut) Error() string { return e.Finding.Message }
 
 // Await returns nil once the node has a seat. It waits while it is not known whether another cluster is alive, and fails
 // with a [*KeptOut] or an error of PostgreSQL.
-func (k *Keeper) Await(ctx context.Context) error {
-	for k != nil && k.Cluster != nil {
-		seated, err := k.look(ctx)
-		if f := k.keptOut.Load(); f != nil && (err == nil || !k.isDismissed()) { // nor may the caller create missing tables
+func (cl *Claimant) Await(ctx context.Context) error {
+	for cl != nil && cl.Cluster != nil {
+		seated, err := cl.look(ctx)
+		if f := cl.keptOut.Load(); f != nil && (err == nil || !cl.isDismissed()) { // nor may the caller create missing tables
 			return &KeptOut{*f}
 		}
 		if seated || err != nil {
@@ -117,21 +117,21 @@ func (k *Keeper) Await(ctx context.Context) error {
 	return nil
 }
 
-func (k *Keeper) isDismissed() bool {
-	record := k.Cluster.Record()
+func (cl *Claimant) isDismissed() bool {
+	record := cl.Cluster.Record()
 	return record != nil && record.Dismissed
 }
 
-// Insist is [Keeper.Await] for a resync, with which an operator says that the other cluster has ended. So the node takes over if
+// Insist is [Claimant.Await] for a resync, with which an operator says that the other cluster has ended. So the node takes over if
 // that cluster shows no activity, even if it was seen alive before.
-func (k *Keeper) Insist(ctx context.Context) error {
-	if k == nil {
+func (cl *Claimant) Insist(ctx context.Context) error {
+	if cl == nil {
 		return nil
 	}
-	k.insisting.Add(1)
-	defer k.insisting.Add(-1)
+	cl.insisting.Add(1)
+	defer cl.insisting.Add(-1)
 	for began := time.Now(); ; wait.Pause(ctx, lookEvery/4) {
-		err := k.Await(ctx)
+		err := cl.Await(ctx)
 		if _, isKeptOut := errors.AsType[*KeptOut](err); !isKeptOut || time.Since(began) > resyncWaitMax {
 			return err
 		}
@@ -139,72 +139,72 @@ func (k *Keeper) Insist(ctx context.Context) error {
 }
 
 // look renews the seat, or tries to take one.
-func (k *Keeper) look(ctx context.Context) (seated bool, err error) {
+func (cl *Claimant) look(ctx context.Context) (seated bool, err error) {
 	select {
-	case k.turn <- struct{}{}:
-		defer func() { <-k.turn }()
+	case cl.turn <- struct{}{}:
+		defer func() { <-cl.turn }()
 	case <-ctx.Done():
 		return false, ctx.Err()
 	}
-	own := k.Cluster.Seat()
+	own := cl.Cluster.Seat()
 	if own.Incarnation == "" {
 		return false, ctx.Err()
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
-	err = k.pool.Transact(ctx, renewing, func(tx pgx.Tx) (err error) {
+	err = cl.pool.Transact(ctx, renewing, func(tx pgx.Tx) (err error) {
 		if seated, err = own.Renew(ctx, tx); seated || err != nil {
 			return err
 		}
-		seated, err = k.contend(ctx, tx, own)
+		seated, err = cl.contend(ctx, tx, own)
 		return err
 	})
-	if err == nil && !seated && k.contest.mayTakeOver(own, k.Cluster.Record()) {
-		seated, err = k.takeOver(ctx, own)
+	if err == nil && !seated && cl.contest.mayTakeOver(own, cl.Cluster.Record()) {
+		seated, err = cl.takeOver(ctx, own)
 	}
-	k.conclude(own, seated && err == nil, err)
+	cl.conclude(own, seated && err == nil, err)
 	return seated && err == nil, err
 }
 
 // contend takes a seat that nobody disputes, or else notes what the other cluster has done.
-func (k *Keeper) contend(ctx context.Context, tx pgx.Tx, own pglayout.Seat) (seated bool, err error) {
+func (cl *Claimant) contend(ctx context.Context, tx pgx.Tx, own pglayout.Seat) (seated bool, err error) {
 	o, err := pglayout.ReadOccupancy(ctx, tx, own.Incarnation, false)
 	if err != nil {
 		return false, err
 	}
-	places, isMajority := k.Cluster.Places()
+	places, isMajority := cl.Cluster.Places()
 	isFellow := func(s pglayout.Seat) bool {
 		return s.Incarnation == own.Incarnation && slices.Contains(places, s.Place)
 	}
-	k.contest.isMixed = k.Cluster.MayHaveOlderNodes()
+	cl.contest.isMixed = cl.Cluster.MayHaveOlderNodes()
 	switch {
-	case o.Latest == "" && k.keptOut.Load() != nil && !k.isDismissed(): // the owner's database is being restored
-		k.contest.looked = false
+	case o.Latest == "" && cl.keptOut.Load() != nil && !cl.isDismissed(): // the owner's database is being restored
+		cl.contest.looked = false
 	case o.Latest == "" || slices.ContainsFunc(o.Seats, isFellow):
 		return true, own.Take(ctx, tx)
 	case !isMajority && len(o.Seats) > 0:
-		k.contest.looked = false
-	case time.Since(k.lookedAt) >= lookEvery*9/10: // others than Keep ask more often
-		k.contest.look(o, k.Cluster.Now())
-		k.lookedAt = time.Now()
+		cl.contest.looked = false
+	case time.Since(cl.lookedAt) >= lookEvery*9/10: // others than Keep ask more often
+		cl.contest.look(o, cl.Cluster.Now())
+		cl.lookedAt = time.Now()
 	}
-	k.contest.insisted = k.insisting.Load() > 0
+	cl.contest.insisted = cl.insisting.Load() > 0
 	return false, nil
 }
 
 // takeOver evicts the other cluster, unless it has given a sign since the last look.
-func (k *Keeper) takeOver(ctx context.Context, own pglayout.Seat) (seated bool, err error) {
-	before, isOwn := k.contest.last, k.contest.isOwnAlready(own)
-	if !isOwn && (k.Cluster.Sync(ctx) != nil || !k.contest.mayTakeOver(own, k.Cluster.Record())) {
+func (cl *Claimant) takeOver(ctx context.Context, own pglayout.Seat) (seated bool, err error) {
+	before, isOwn := cl.contest.last, cl.contest.isOwnAlready(own)
+	if !isOwn && (cl.Cluster.Sync(ctx) != nil || !cl.contest.mayTakeOver(own, cl.Cluster.Record())) {
 		return false, nil
 	}
-	err = k.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error {
+	err = cl.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error {
 		now, err := pglayout.ReadOccupancy(ctx, tx, own.Incarnation, !isOwn)
-		if seated = err == nil && !k.contest.differs(now); !seated {
+		if seated = err == nil && !cl.contest.differs(now); !seated {
 			return err
 		}
 		if !isOwn {
-			k.logger.Info("the last owner of PostgreSQL is silent, so this cluster takes over", "incarnation", before.Latest)
+			cl.logger.Info("the last owner of PostgreSQL is silent, so this cluster takes over", "incarnation", before.Latest)
 			if err := pglayout.Evict(ctx, tx); err != nil {
 				return err
 			}
@@ -215,22 +215,22 @@ func (k *Keeper) takeOver(ctx context.Context, own pglayout.Seat) (seated bool, 
 }
 
 // conclude publishes the outcome of a look. A failure keeps the finding, and has the still looks counted anew.
-func (k *Keeper) conclude(own pglayout.Seat, seated bool, failure error) {
+func (cl *Claimant) conclude(own pglayout.Seat, seated bool, failure error) {
 	switch {
 	case failure != nil:
-		k.contest.looked = false
-		k.decided.Store(false)
+		cl.contest.looked = false
+		cl.decided.Store(false)
 	case seated:
-		k.contest = contest{}
-		k.keptOut.Store(nil)
-		k.decided.Store(true)
-	case k.contest.isKeptOut(own, k.Cluster.Record()):
+		cl.contest = contest{}
+		cl.keptOut.Store(nil)
+		cl.decided.Store(true)
+	case cl.contest.isKeptOut(own, cl.Cluster.Record()):
 		f := finding.New(finding.PostgresTaken, "%s. So this cluster leaves the database alone: writes wait in the outbox, and lists and the feed are refused",
-			k.contest.describe(own)).At(k.contest.aliveAt)
-		k.keptOut.Store(&f)
-		k.decided.Store(true)
+			cl.contest.describe(own)).At(cl.contest.aliveAt)
+		cl.keptOut.Store(&f)
+		cl.decided.Store(true)
 	default:
-		k.keptOut.Store(nil)
-		k.decided.Store(false)
+		cl.keptOut.Store(nil)
+		cl.decided.Store(false)
 	}
 }

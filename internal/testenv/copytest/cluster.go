@@ -110,7 +110,7 @@ func (c *Cluster) Watch(s Sink, titles ...string) {
 	}
 }
 
-// Keep runs keepers in short terms, since each begins with all chores. A term that ends during a statement costs
+// Keep runs the feed's maintainers in short terms, since each begins with all chores. A term that ends during a statement costs
 // its connection, so much shorter ones would be spent on connecting.
 func (c *Cluster) Keep(s Sink) (stop func()) {
 	return Go(c, func(ctx context.Context) error {

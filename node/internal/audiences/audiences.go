@@ -19,8 +19,8 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Keeper saves, counts and serves the saved audiences on one node. Its methods may be called from any goroutine.
-type Keeper struct {
+// Service saves, counts and serves the saved audiences on one node. Its methods may be called from any goroutine.
+type Service struct {
 	read.Env
 	reader   *read.Reader
 	topology *topology.Topology
@@ -28,7 +28,7 @@ type Keeper struct {
 
 	changing chan struct{} // holds an element while this node changes a definition
 	latest   atomic.Pointer[latest]
-	found    atomic.Pointer[[]finding.Finding] // see [Keeper.WatchExclusions]
+	found    atomic.Pointer[[]finding.Finding] // see [Service.WatchExclusions]
 	worked   atomic.Int64                      // nanoseconds, by the passes of this node
 
 	lastSync struct {
@@ -38,43 +38,43 @@ type Keeper struct {
 	}
 }
 
-// New returns a Keeper that answers other nodes.
-func New(reader *read.Reader, tp *topology.Topology, logger *slog.Logger) *Keeper {
-	k := &Keeper{Env: reader.Env, reader: reader, topology: tp, logger: logger, changing: make(chan struct{}, 1)}
-	k.latest.Store(new(latest))
-	k.Peers.Handle(peers.KindSavedCounts, k.tellLatest)
-	return k
+// New returns a Service that answers other nodes.
+func New(reader *read.Reader, tp *topology.Topology, logger *slog.Logger) *Service {
+	sv := &Service{Env: reader.Env, reader: reader, topology: tp, logger: logger, changing: make(chan struct{}, 1)}
+	sv.latest.Store(new(latest))
+	sv.Peers.Handle(peers.KindSavedCounts, sv.tellLatest)
+	return sv
 }
 
 // Catalog returns all definitions. name, unless empty, is an audience that the caller expects: it may have been saved
 // through another node a moment ago.
-func (k *Keeper) Catalog(ctx context.Context, linearizable bool, name string) (*saved.Catalog, error) {
-	if _, err := k.Shards.Born(); err != nil {
+func (sv *Service) Catalog(ctx context.Context, linearizable bool, name string) (*saved.Catalog, error) {
+	if _, err := sv.Shards.Born(); err != nil {
 		return nil, err
 	}
-	if c := k.Document.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
+	if c := sv.Document.Catalog(); !linearizable && (name == "" || c.Find(name) != nil) {
 		return c, nil
 	}
-	if err := k.sync(ctx); err != nil {
+	if err := sv.sync(ctx); err != nil {
 		behind := &fault.Behind{Reason: "this node cannot learn which audiences are saved now: " + err.Error()}
 		if linearizable {
 			behind.Code = errcode.NoLinearizableRead
 		}
 		return nil, behind
 	}
-	return k.Document.Catalog(), nil
+	return sv.Document.Catalog(), nil
 }
 
 // sync is [topology.Topology.Sync]. Each sync costs the cluster group an entry, so all callers that wait share the next one.
-func (k *Keeper) sync(ctx context.Context) error {
-	asked, s := time.Now(), &k.lastSync
+func (sv *Service) sync(ctx context.Context) error {
+	asked, s := time.Now(), &sv.lastSync
 	s.Lock()
 	defer s.Unlock()
 	if !s.began.After(asked) {
 		s.began = time.Now()
-		s.err = k.topology.Sync(ctx)
+		s.err = sv.topology.Sync(ctx)
 	}
 	return s.err
 }
 
-func (k *Keeper) anySaved() bool { return len(k.Document.Newest().Audiences) > 0 }
+func (sv *Service) anySaved() bool { return len(sv.Document.Newest().Audiences) > 0 }

@@ -15,35 +15,35 @@ import (
 
 // Change replaces the definition that has the revision was, 0 for none, and returns the new one. A definition without Q
 // deletes the audience. The caller has read was from this node.
-func (k *Keeper) Change(ctx context.Context, d saved.Definition, was uint64) (saved.Definition, error) {
-	if err := k.Peers.Require(peers.VersionSaved); err != nil {
+func (sv *Service) Change(ctx context.Context, d saved.Definition, was uint64) (saved.Definition, error) {
+	if err := sv.Peers.Require(peers.VersionSaved); err != nil {
 		return d, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, topology.ChangeTimeout)
 	defer cancel()
 	select {
-	case k.changing <- struct{}{}:
-		defer func() { <-k.changing }()
+	case sv.changing <- struct{}{}:
+		defer func() { <-sv.changing }()
 	case <-ctx.Done():
 		return d, &fault.NotApplied{Reason: "too many audiences are being saved at once: try again", RetryAfter: time.Second}
 	}
-	if now := definitionOf(k.Document.Catalog(), d.Name); now.Revision == was && isSame(now, d) {
+	if now := definitionOf(sv.Document.Catalog(), d.Name); now.Revision == was && isSame(now, d) {
 		return now, nil
 	}
-	for d.UpdatedAt = k.Clock.Now(); ; {
-		command, err := commandFor(k.Document.Catalog(), d, was)
+	for d.UpdatedAt = sv.Clock.Now(); ; {
+		command, err := commandFor(sv.Document.Catalog(), d, was)
 		if err != nil {
 			return d, err
 		}
-		err = k.topology.Propose(ctx, cluster.Command{Save: command})
+		err = sv.topology.Propose(ctx, cluster.Command{Save: command})
 		if err != nil && !errors.As(err, new(*fault.Refused)) {
 			return d, err
 		}
 		// A refusal may be that of a repetition, if the leader's first reply was lost. Only the document tells.
-		if !k.Document.Until(ctx, func() bool { return k.Document.Newest().AudiencesRevision > command.After }) {
+		if !sv.Document.Until(ctx, func() bool { return sv.Document.Newest().AudiencesRevision > command.After }) {
 			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read it"}
 		}
-		if now := definitionOf(k.Document.Catalog(), d.Name); isSame(now, d) {
+		if now := definitionOf(sv.Document.Catalog(), d.Name); isSame(now, d) {
 			return now, nil
 		}
 		if err == nil { // and changed again since. Without a revision, the caller cannot overwrite that

@@ -34,16 +34,16 @@ func (l *emptyList) set(titles []string, now int64) {
 	l.titles, l.looked = titles, true
 }
 
-// WatchExclusions keeps [Keeper.Findings] up to date until ctx ends.
-func (k *Keeper) WatchExclusions(ctx context.Context) {
+// WatchExclusions keeps [Service.Findings] up to date until ctx ends.
+func (sv *Service) WatchExclusions(ctx context.Context) {
 	var e emptiness
 	wait.Every(ctx, exclusionsEvery, func() {
-		if k.Shards.Core() == nil || k.reader.Age(time.Now()) > 3*time.Second { // a replica that catches up may lack any segment
+		if sv.Shards.Core() == nil || sv.reader.Age(time.Now()) > 3*time.Second { // a replica that catches up may lack any segment
 			return
 		}
-		protected, excluded, now := &e.protected, &e.excluded, k.Clock.Now()
-		protected.set(slices.DeleteFunc(k.Document.Newest().Settings.ProtectedSegments.All(), k.mayHaveMembers), now)
-		excluded.set(k.emptiedExclusions(&e), now)
+		protected, excluded, now := &e.protected, &e.excluded, sv.Clock.Now()
+		protected.set(slices.DeleteFunc(sv.Document.Newest().Settings.ProtectedSegments.All(), sv.mayHaveMembers), now)
+		excluded.set(sv.emptiedExclusions(&e), now)
 		var found []finding.Finding
 		if len(protected.titles) > 0 {
 			f := finding.New(finding.ProtectedEmpty, "the protected segments %s have no members, so their titles may be mistyped", finding.Titles(protected.titles))
@@ -53,35 +53,35 @@ func (k *Keeper) WatchExclusions(ctx context.Context) {
 			f := finding.New(finding.ExclusionEmpty, "the segments %s have lost all their members, so the saved audiences that exclude them exclude nobody", finding.Titles(excluded.titles))
 			found = append(found, f.At(excluded.grewAt))
 		}
-		k.found.Store(&found)
+		sv.found.Store(&found)
 	})
 }
 
 // Findings names the empty segments that are protected, or that had members and are excluded by a saved audience.
-func (k *Keeper) Findings() []finding.Finding {
-	if found := k.found.Load(); found != nil {
+func (sv *Service) Findings() []finding.Finding {
+	if found := sv.found.Load(); found != nil {
 		return *found
 	}
 	return nil
 }
 
-func (k *Keeper) mayHaveMembers(title string) bool {
-	count, err := k.reader.CountAtOnce([]byte(title))
+func (sv *Service) mayHaveMembers(title string) bool {
+	count, err := sv.reader.CountAtOnce([]byte(title))
 	return count > 0 || err != nil
 }
 
 // emptiedExclusions returns the excluded titles that had members, and have none.
-func (k *Keeper) emptiedExclusions(e *emptiness) (titles []string) {
-	catalog, had := k.Document.Catalog(), map[string]bool{}
+func (sv *Service) emptiedExclusions(e *emptiness) (titles []string) {
+	catalog, had := sv.Document.Catalog(), map[string]bool{}
 	for _, title := range catalog.Titles {
 		if catalog.Excluding(title) == "" {
 			continue
 		}
-		count, err := k.reader.CountAtOnce([]byte(title))
+		count, err := sv.reader.CountAtOnce([]byte(title))
 		before, known := e.hadMembers[title]
 		if !known && err == nil && count == 0 {
 			var points []read.Point
-			points, err = k.reader.History(read.Freshness{}, []byte(title), 0, math.MaxInt64)
+			points, err = sv.reader.History(read.Freshness{}, []byte(title), 0, math.MaxInt64)
 			before = slices.ContainsFunc(points, func(p read.Point) bool { return p.UsersCount > 0 })
 		}
 		if known || err == nil {

@@ -31,39 +31,39 @@ func (l latest) with(asOf int64, counts saved.Counts) *latest {
 }
 
 // Count returns an audience's count from the last pass, if that pass has counted the audience's present expression.
-func (k *Keeper) Count(a *saved.Audience) (c saved.Count, counted bool) {
-	l := k.latest.Load()
+func (sv *Service) Count(a *saved.Audience) (c saved.Count, counted bool) {
+	l := sv.latest.Load()
 	c, counted = l.byExpression[a.Defined]
 	c.AsOf = l.asOf
 	return c, counted
 }
 
 // Follow fetches the results of passes from the leader of shard 0, until ctx ends.
-func (k *Keeper) Follow(ctx context.Context) {
-	for ; ctx.Err() == nil && k.Document.Until(ctx, k.anySaved); wait.Pause(ctx, intervalMin) {
-		if c := k.Shards.Core(); c != nil {
-			if leader, _ := c.Shards[0].Leader(); leader != "" && leader != k.Self {
-				k.fetchLatest(ctx, leader)
+func (sv *Service) Follow(ctx context.Context) {
+	for ; ctx.Err() == nil && sv.Document.Until(ctx, sv.anySaved); wait.Pause(ctx, intervalMin) {
+		if c := sv.Shards.Core(); c != nil {
+			if leader, _ := c.Shards[0].Leader(); leader != "" && leader != sv.Self {
+				sv.fetchLatest(ctx, leader)
 			}
 		}
 	}
 }
 
 // fetchLatest leaves the counts as they are if it fails. Their age shows that.
-func (k *Keeper) fetchLatest(ctx context.Context, from string) {
+func (sv *Service) fetchLatest(ctx context.Context, from string) {
 	ctx, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
 	defer cancel()
-	had := k.latest.Load()
-	reply, err := k.Peers.Call(ctx, from, peers.KindSavedCounts, had.sum[:])
+	had := sv.latest.Load()
+	reply, err := sv.Peers.Call(ctx, from, peers.KindSavedCounts, had.sum[:])
 	// A new leader may have older counts at first. The cluster's time may have been set back, too.
-	if asOf, counts := saved.ReadNote(reply); err == nil && asOf > 0 && (asOf >= had.asOf || had.asOf > k.Clock.Now()) {
-		k.latest.CompareAndSwap(had, had.with(asOf, counts))
+	if asOf, counts := saved.ReadNote(reply); err == nil && asOf > 0 && (asOf >= had.asOf || had.asOf > sv.Clock.Now()) {
+		sv.latest.CompareAndSwap(had, had.with(asOf, counts))
 	}
 }
 
 // tellLatest answers another node's request for the latest counts. It leaves them out if that node has sent their checksum.
-func (k *Keeper) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
-	l := k.latest.Load()
+func (sv *Service) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
+	l := sv.latest.Load()
 	if bytes.Equal(sum, l.sum[:]) {
 		return saved.Note(l.asOf, nil), nil
 	}
@@ -71,8 +71,8 @@ func (k *Keeper) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
 }
 
 // WriteMetrics appends the metrics of saved audiences in the Prometheus text format.
-func (k *Keeper) WriteMetrics(w io.Writer) {
-	metrics.WriteGaugeUint64(w, "headcount_saved_audiences", uint64(len(k.Document.Newest().Audiences)))
-	metrics.WriteGaugeUint64(w, "headcount_saved_audiences_as_of_seconds", uint64(k.latest.Load().asOf))
-	metrics.WriteCounterFloat64(w, "headcount_saved_audiences_scan_seconds_total", time.Duration(k.worked.Load()).Seconds())
+func (sv *Service) WriteMetrics(w io.Writer) {
+	metrics.WriteGaugeUint64(w, "headcount_saved_audiences", uint64(len(sv.Document.Newest().Audiences)))
+	metrics.WriteGaugeUint64(w, "headcount_saved_audiences_as_of_seconds", uint64(sv.latest.Load().asOf))
+	metrics.WriteCounterFloat64(w, "headcount_saved_audiences_scan_seconds_total", time.Duration(sv.worked.Load()).Seconds())
 }

@@ -16,7 +16,7 @@ const lookEvery = 200 * time.Millisecond
 
 // counter runs the passes of one leadership of shard 0.
 type counter struct {
-	*Keeper
+	*Service
 	shard  *replica.Replica
 	passes *read.Passes
 	budget budget
@@ -25,14 +25,14 @@ type counter struct {
 }
 
 // Lead is a duty of the leader of shard 0. It counts the saved audiences, and keeps their history.
-func (k *Keeper) Lead(ctx context.Context, r *replica.Replica) {
-	c, log := counter{Keeper: k, shard: r, passes: read.NewPasses(nil)}, ratelog.New(k.logger)
+func (sv *Service) Lead(ctx context.Context, r *replica.Replica) {
+	c, log := counter{Service: sv, shard: r, passes: read.NewPasses(nil)}, ratelog.New(sv.logger)
 	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
-		catalog := k.Document.Catalog()
+		catalog := sv.Document.Catalog()
 		if len(catalog.Audiences) == 0 {
-			k.Document.Until(ctx, k.anySaved)
+			sv.Document.Until(ctx, sv.anySaved)
 			c.noted = r.Machine.Stats().LastTick
-		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == k.Document.Catalog() {
+		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == sv.Document.Catalog() {
 			log.Warn("the saved audiences keep their last counts for now", "a pass has failed", "err", err)
 		}
 	}

@@ -28,34 +28,34 @@ type retry struct {
 
 // Act paces elections after each verdict, and hands over leaderships while this node is unfit, until ctx ends. It is not a
 // leader's duty, because duties begin only after a write.
-func (k *Keeper) Act(ctx context.Context) {
+func (ct *Controller) Act(ctx context.Context) {
 	var lastGrade fitness.Grade
 	retries := make(map[string]*retry) // by group
-	k.judged.Until(ctx, func() bool {
-		k.paceElections()
-		grade := k.Peers.Grade(k.Self)
+	ct.judged.Until(ctx, func() bool {
+		ct.paceElections()
+		grade := ct.Peers.Grade(ct.Self)
 		if grade != lastGrade {
 			clear(retries)
 		}
 		lastGrade = grade
 		if grade > fitness.Recovering {
-			k.handOver(ctx, grade, retries)
+			ct.handOver(ctx, grade, retries)
 		}
 		return false
 	})
 }
 
 // handOver gives away all that this node leads.
-func (k *Keeper) handOver(ctx context.Context, grade fitness.Grade, retries map[string]*retry) {
-	state := k.Document.Newest()
+func (ct *Controller) handOver(ctx context.Context, grade fitness.Grade, retries map[string]*retry) {
+	state := ct.Document.Newest()
 	var moving sync.WaitGroup
 	defer wait.For(&moving)
-	for _, group := range k.Groups.All() {
+	for _, group := range ct.Groups.All() {
 		next := cmp.Or(retries[group.Name()], new(retry))
 		retries[group.Name()] = next
 		mayLead := func(id string) bool { return stays(state, group.Name(), id) }
 		moving.Go(func() {
-			if time.Now().After(next.at) && k.Groups.HandOver(ctx, group, grade, mayLead) {
+			if time.Now().After(next.at) && ct.Groups.HandOver(ctx, group, grade, mayLead) {
 				next.pause = min(max(2*next.pause, retryMin), retryMax)
 				next.at = time.Now().Add(next.pause)
 			}
@@ -74,14 +74,14 @@ func stays(s *cluster.State, group, id string) bool {
 }
 
 // paceElections tells each group how slow a disk its next election may have to wait for.
-func (k *Keeper) paceElections() {
-	syncs := map[string]time.Duration{k.Self: k.latest.Load().signs.Sync}
-	for id := range k.Document.Newest().Nodes {
-		if r, heard := k.Peers.Latest(id); heard {
+func (ct *Controller) paceElections() {
+	syncs := map[string]time.Duration{ct.Self: ct.latest.Load().signs.Sync}
+	for id := range ct.Document.Newest().Nodes {
+		if r, heard := ct.Peers.Latest(id); heard {
 			syncs[id] = r.Fitness.Sync
 		}
 	}
-	for _, group := range k.Groups.All() {
+	for _, group := range ct.Groups.All() {
 		group.PaceElections(majoritySync(group, syncs))
 	}
 }

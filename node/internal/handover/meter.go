@@ -32,42 +32,42 @@ func awaitInterval(ctx context.Context) (delay time.Duration, used float64) {
 
 // ProbeDisk syncs a byte once in each interval, until ctx ends. The logs say nothing of a disk while nothing is
 // written, which is so on all followers of a leader that hangs.
-func (k *Keeper) ProbeDisk(ctx context.Context) {
+func (ct *Controller) ProbeDisk(ctx context.Context) {
 	for ; ctx.Err() == nil; wait.Pause(ctx, time.Minute) {
-		if err := k.probeDisk(ctx); err != nil {
-			k.Logger.Warn("the disk cannot be probed, and is judged by the writes to the logs alone", "err", err)
+		if err := ct.probeDisk(ctx); err != nil {
+			ct.Logger.Warn("the disk cannot be probed, and is judged by the writes to the logs alone", "err", err)
 		}
 	}
 }
 
-func (k *Keeper) probeDisk(ctx context.Context) error {
-	defer k.probed.Store(0)
-	file, err := os.CreateTemp(k.Dir.Spool(), "probe-")
+func (ct *Controller) probeDisk(ctx context.Context) error {
+	defer ct.probed.Store(0)
+	file, err := os.CreateTemp(ct.Dir.Spool(), "probe-")
 	if err != nil {
 		return err
 	}
 	defer func() { _ = file.Close() }() // nothing in it is kept
 	var last time.Duration
 	for err = os.Remove(file.Name()); err == nil && ctx.Err() == nil; wait.Pause(ctx, wait.UntilNext(fitness.Interval)) {
-		k.probing.Start()
+		ct.probing.Start()
 		_, err = file.WriteAt([]byte{0}, 0)
 		err = errors.Join(err, file.Sync())
-		took := k.probing.Stop()
-		k.probed.Store(int64(min(took, last))) // a single stall is no reason to act once it is over
+		took := ct.probing.Stop()
+		ct.probed.Store(int64(min(took, last))) // a single stall is no reason to act once it is over
 		last = took
 	}
 	return err
 }
 
 // syncTime returns how long the last probes have taken, or a sync in progress if that is longer.
-func (k *Keeper) syncTime() time.Duration {
-	longest := max(k.probing.Elapsed(), time.Duration(k.probed.Load()))
-	for _, group := range k.Groups.All() {
+func (ct *Controller) syncTime() time.Duration {
+	longest := max(ct.probing.Elapsed(), time.Duration(ct.probed.Load()))
+	for _, group := range ct.Groups.All() {
 		longest = max(longest, group.WritingFor())
 	}
 	return longest
 }
 
-func (k *Keeper) isSaving() bool {
-	return k.IsBackingUp() || slices.ContainsFunc(k.Groups.All(), func(g *raftgroup.Group) bool { return g.SnapshotClaim() != 0 })
+func (ct *Controller) isSaving() bool {
+	return ct.IsBackingUp() || slices.ContainsFunc(ct.Groups.All(), func(g *raftgroup.Group) bool { return g.SnapshotClaim() != 0 })
 }

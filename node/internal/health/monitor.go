@@ -41,7 +41,7 @@ type Env struct {
 	Document *document.Keeper
 	Peers    *peers.Peers
 	Groups   *groups.Groups
-	Handover *handover.Keeper
+	Handover *handover.Controller
 	Topology *topology.Topology
 	Shards   *shards.Set
 	Capacity *capacity.Guard
@@ -49,7 +49,7 @@ type Env struct {
 	Resyncs  *resync.Runner
 	Replacer *replace.Replacer
 	Checks   *checks.Checker
-	Saved    *audiences.Keeper
+	Saved    *audiences.Service
 	Logger   *slog.Logger
 }
 

@@ -54,7 +54,7 @@ type Replacer struct {
 	Shards   *shards.Set
 	Reader   *read.Reader
 	Checks   *checks.Checker
-	Uploads  *uploads.Keeper
+	Uploads  *uploads.Coordinator
 	Logger   *slog.Logger
 
 	left atomic.Pointer[[]string] // the drafts that [Replacer.TidyDrafts] has last found idle

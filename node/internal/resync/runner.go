@@ -47,7 +47,7 @@ type Env struct {
 	Topology *topology.Topology
 	Shards   *shards.Set
 	Reader   *read.Reader
-	Seat     *seat.Keeper // nil: the database is anybody's
+	Seat     *seat.Claimant // nil: the database is anybody's
 	Capacity *capacity.Guard
 	Disks    *diskroom.Guard
 	Checks   *checks.Checker

@@ -65,7 +65,7 @@ type Options struct {
 	Fatal     func(error)
 	Logger    *slog.Logger
 
-	OthersSuffice func() bool // see [handover.Keeper.OthersSuffice]
+	OthersSuffice func() bool // see [handover.Controller.OthersSuffice]
 
 	Dir      *datadir.Dir
 	Document *document.Keeper

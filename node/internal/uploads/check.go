@@ -12,13 +12,13 @@ import (
 )
 
 // CheckOpen fails if an upload has ended. It asks other nodes only if this one does not know the upload.
-func (k *Keeper) CheckOpen(ctx context.Context, id upload.ID) error {
-	if k.Document.Newest().Upload(id) == nil {
-		if err := k.Topology.Sync(ctx); err != nil {
+func (co *Coordinator) CheckOpen(ctx context.Context, id upload.ID) error {
+	if co.Document.Newest().Upload(id) == nil {
+		if err := co.Topology.Sync(ctx); err != nil {
 			return undecided(err)
 		}
 	}
-	_, err := find(k.Document.Newest(), id)
+	_, err := find(co.Document.Newest(), id)
 	return err
 }
 
@@ -27,25 +27,25 @@ func undecided(err error) error {
 }
 
 // Progress returns the progress of an open upload.
-func (k *Keeper) Progress(ctx context.Context, id upload.ID, title string) (upload.Progress, error) {
-	if err := k.CheckOpen(ctx, id); err != nil {
+func (co *Coordinator) Progress(ctx context.Context, id upload.ID, title string) (upload.Progress, error) {
+	if err := co.CheckOpen(ctx, id); err != nil {
 		return upload.Progress{}, err
 	}
-	p, err := k.Reader.UploadProgress(id, title)
+	p, err := co.Reader.UploadProgress(id, title)
 	if err != nil {
 		return p, undecided(err)
 	}
 	if p.Stage == upload.Ended {
-		_ = k.Topology.Sync(ctx) // only to learn the cause
-		return p, cmp.Or[error](k.CheckOpen(ctx, id), ended(id, unknownCause))
+		_ = co.Topology.Sync(ctx) // only to learn the cause
+		return p, cmp.Or[error](co.CheckOpen(ctx, id), ended(id, unknownCause))
 	}
 	return p, nil
 }
 
 // CheckReplace fails unless an upload can replace a segment, or has done so. sent is how many memberships its client has had
 // acknowledged. The shards have fewer only if all their disks were set back, of which they cannot know otherwise.
-func (k *Keeper) CheckReplace(ctx context.Context, id upload.ID, title string, sent uint64) (done bool, err error) {
-	switch p, err := k.Progress(ctx, id, title); {
+func (co *Coordinator) CheckReplace(ctx context.Context, id upload.ID, title string, sent uint64) (done bool, err error) {
+	switch p, err := co.Progress(ctx, id, title); {
 	case err != nil:
 		return false, err
 	case p.Stage == upload.Replaced:
@@ -54,15 +54,15 @@ func (k *Keeper) CheckReplace(ctx context.Context, id upload.ID, title string, s
 		return false, refusal(p.Stage, title)
 	case p.Memberships < sent:
 		cause := fmt.Sprintf("the cluster has only %d of its %d memberships: that number is wrong, or writes were lost in a restore", p.Memberships, sent)
-		k.giveUp(ctx, id, "", cause)
+		co.giveUp(ctx, id, "", cause)
 		return false, ended(id, cause)
 	}
 	return false, nil
 }
 
 // Explain returns the error of a record that a shard has found outdated.
-func (k *Keeper) Explain(ctx context.Context, r fsm.Record) error {
-	p, err := k.Progress(ctx, upload.ID(r.Upload), string(r.Segment))
+func (co *Coordinator) Explain(ctx context.Context, r fsm.Record) error {
+	p, err := co.Progress(ctx, upload.ID(r.Upload), string(r.Segment))
 	if err != nil {
 		return err
 	}

@@ -32,41 +32,41 @@ const (
 )
 
 // ExpireLeases ends the uploads whose lease is over, until ctx ends. It is a duty of the cluster group's leader.
-func (k *Keeper) ExpireLeases(ctx context.Context) {
+func (co *Coordinator) ExpireLeases(ctx context.Context) {
 	leading := time.Now()
 	wait.Every(ctx, lookEvery, func() {
-		for _, u := range k.Document.Applied().Uploads {
+		for _, u := range co.Document.Applied().Uploads {
 			grace := min(time.Duration(u.Lease)*time.Second, graceMax)
-			if k.Clock.Now() > u.Renewed+u.Lease && time.Since(leading) > grace {
-				err := k.End(ctx, u.ID)
-				k.Logger.Warn("ending an upload whose lease is over", "upload", u.ID.String(), "err", err)
+			if co.Clock.Now() > u.Renewed+u.Lease && time.Since(leading) > grace {
+				err := co.End(ctx, u.ID)
+				co.Logger.Warn("ending an upload whose lease is over", "upload", u.ID.String(), "err", err)
 			}
 		}
 	})
 }
 
 // FreeMemory gives up one upload after the other while memory stays short. It is a duty of the cluster group's leader.
-func (k *Keeper) FreeMemory(ctx context.Context) {
+func (co *Coordinator) FreeMemory(ctx context.Context) {
 	var freed time.Time
-	since, last := time.Now(), k.Document.Applied()
+	since, last := time.Now(), co.Document.Applied()
 	wait.Every(ctx, lookEvery, func() {
-		state := k.Document.Applied()
+		state := co.Document.Applied()
 		if mayFree(last, state) {
 			freed = time.Now()
 		}
 		last = state
-		shortage, waited := k.Capacity.Shortage(), time.Since(since)
+		shortage, waited := co.Capacity.Shortage(), time.Since(since)
 		if shortage == "" {
 			since = time.Now()
 			return
 		}
-		id, members := k.largest()
+		id, members := co.largest()
 		isOverdue := waited > sweepMax || waited > shortMax && time.Since(freed) > sweepMax
 		switch {
 		case id == 0:
 			since = time.Now()
-		case isOverdue, members > 0 && k.Capacity.IsFull():
-			k.giveUp(ctx, id, errcode.MemoryShort, shortage)
+		case isOverdue, members > 0 && co.Capacity.IsFull():
+			co.giveUp(ctx, id, errcode.MemoryShort, shortage)
 			since = time.Now()
 		}
 	})
@@ -79,46 +79,46 @@ func mayFree(before, after *cluster.State) bool {
 }
 
 // largest returns the upload whose end frees the most memory, or 0, and the size of its drafts.
-func (k *Keeper) largest() (id upload.ID, members int64) {
-	costly := slices.DeleteFunc(slices.Clone(k.Document.Applied().Uploads), func(u cluster.Upload) bool {
-		return u.Failure != "" || !u.ID.Replaces() && !k.remembersTooMuch(u.ID)
+func (co *Coordinator) largest() (id upload.ID, members int64) {
+	costly := slices.DeleteFunc(slices.Clone(co.Document.Applied().Uploads), func(u cluster.Upload) bool {
+		return u.Failure != "" || !u.ID.Replaces() && !co.remembersTooMuch(u.ID)
 	})
 	if len(costly) == 0 {
 		return 0, 0
 	}
-	sizes := k.draftSizes()
+	sizes := co.draftSizes()
 	id = slices.MaxFunc(costly, func(a, b cluster.Upload) int { return cmp.Compare(sizes[a.ID], sizes[b.ID]) }).ID
 	return id, sizes[id]
 }
 
-func (k *Keeper) remembersTooMuch(id upload.ID) bool {
-	if !k.Capacity.IsFull() {
+func (co *Coordinator) remembersTooMuch(id upload.ID) bool {
+	if !co.Capacity.IsFull() {
 		return false
 	}
-	p, err := k.Reader.UploadProgress(id, "")
+	p, err := co.Reader.UploadProgress(id, "")
 	return err == nil && p.Erasures > erasuresFree
 }
 
-func (k *Keeper) giveUp(ctx context.Context, id upload.ID, code errcode.Code, cause string) {
+func (co *Coordinator) giveUp(ctx context.Context, id upload.ID, code errcode.Code, cause string) {
 	change := cluster.UploadChange{ID: id, Failure: cause}
-	if k.Topology.Peers.InForce(peers.Version070) {
+	if co.Topology.Peers.InForce(peers.Version070) {
 		change.FailureCode = code
 	}
-	err := k.change(ctx, change)
-	k.Logger.Warn("giving up an upload", "upload", id.String(), "cause", cause, "err", err)
+	err := co.change(ctx, change)
+	co.Logger.Warn("giving up an upload", "upload", id.String(), "cause", cause, "err", err)
 }
 
 // Tidy removes from a shard the uploads that have ended, and the drafts that are spent. It is a duty of the shard's leader.
-func (k *Keeper) Tidy(ctx context.Context, r *replica.Replica) {
+func (co *Coordinator) Tidy(ctx context.Context, r *replica.Replica) {
 	var searched time.Time
 	for ctx.Err() == nil {
-		changed := k.Document.Changed()
-		removed, err := k.removeEnded(ctx, r)
+		changed := co.Document.Changed()
+		removed, err := co.removeEnded(ctx, r)
 		if err == nil && (removed || time.Since(searched) >= lookEvery) {
-			searched, err = time.Now(), k.emptySpent(ctx, r)
+			searched, err = time.Now(), co.emptySpent(ctx, r)
 		}
 		if err != nil {
-			k.Logger.Debug("an upload is not removed yet", "shard", r.Shard, "err", err)
+			co.Logger.Debug("an upload is not removed yet", "shard", r.Shard, "err", err)
 		}
 		select {
 		case <-changed:
@@ -128,25 +128,25 @@ func (k *Keeper) Tidy(ctx context.Context, r *replica.Replica) {
 	}
 }
 
-func (k *Keeper) removeEnded(ctx context.Context, r *replica.Replica) (removed bool, _ error) {
-	over := slices.DeleteFunc(r.Machine.Uploads(), k.Document.Newest().NeedsUpload)
+func (co *Coordinator) removeEnded(ctx context.Context, r *replica.Replica) (removed bool, _ error) {
+	over := slices.DeleteFunc(r.Machine.Uploads(), co.Document.Newest().NeedsUpload)
 	if len(over) == 0 {
 		return false, nil
 	}
-	if err := k.Topology.Sync(ctx); err != nil { // they may have begun only just now
+	if err := co.Topology.Sync(ctx); err != nil { // they may have begun only just now
 		return false, err
 	}
-	for _, id := range slices.DeleteFunc(over, k.Document.Newest().NeedsUpload) {
-		if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEndUpload, Upload: uint64(id)}); err != nil {
+	for _, id := range slices.DeleteFunc(over, co.Document.Newest().NeedsUpload) {
+		if err := co.write(ctx, r, fsm.Record{Op: fsm.OpEndUpload, Upload: uint64(id)}); err != nil {
 			return false, err
 		}
 	}
 	return true, nil
 }
 
-func (k *Keeper) emptySpent(ctx context.Context, r *replica.Replica) error {
+func (co *Coordinator) emptySpent(ctx context.Context, r *replica.Replica) error {
 	for _, title := range r.Machine.SpentDrafts() {
-		if err := k.write(ctx, r, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)}); err != nil {
+		if err := co.write(ctx, r, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)}); err != nil {
 			return err
 		}
 	}
@@ -154,9 +154,9 @@ func (k *Keeper) emptySpent(ctx context.Context, r *replica.Replica) error {
 }
 
 // write applies a record to one shard.
-func (k *Keeper) write(ctx context.Context, r *replica.Replica, record fsm.Record) error {
-	c := k.Shards.Await(ctx, func(c *shards.Core) bool { return int(r.Shard) < len(c.Shards) })
-	if err := cmp.Or(ctx.Err(), k.Shards.Resyncing.Admit()); err != nil {
+func (co *Coordinator) write(ctx context.Context, r *replica.Replica, record fsm.Record) error {
+	c := co.Shards.Await(ctx, func(c *shards.Core) bool { return int(r.Shard) < len(c.Shards) })
+	if err := cmp.Or(ctx.Err(), co.Shards.Resyncing.Admit()); err != nil {
 		return err
 	}
 	t, err := c.Shards[r.Shard].Add(write.Small, record, nil, false)

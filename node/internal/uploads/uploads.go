@@ -28,9 +28,9 @@ import (
 	"headcount/node/internal/topology"
 )
 
-// Keeper begins, checks and ends uploads on behalf of one node. Any goroutine may use it. Its errors are a *NotFound for an
+// Coordinator begins, checks and ends uploads on behalf of one node. Any goroutine may use it. Its errors are a *NotFound for an
 // upload that has ended, and a *Refused for a segment that the upload cannot replace.
-type Keeper struct {
+type Coordinator struct {
 	Clock    *clock.Clock
 	Document *document.Keeper
 	Topology *topology.Topology
@@ -41,22 +41,22 @@ type Keeper struct {
 }
 
 // Begin opens an upload, and returns once all shards know the upload and its first targets.
-func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets []string) error {
-	err := k.change(ctx, cluster.UploadChange{ID: id, Lease: lease})
+func (co *Coordinator) Begin(ctx context.Context, id upload.ID, lease int64, targets []string) error {
+	err := co.change(ctx, cluster.UploadChange{ID: id, Lease: lease})
 	if refusal, ok := errors.AsType[*fault.Refused](err); ok {
 		return &fault.NotApplied{Reason: refusal.Reason, RetryAfter: 5 * time.Second}
 	} else if err != nil {
 		return err
 	}
-	u, err := find(k.Document.Newest(), id)
+	u, err := find(co.Document.Newest(), id)
 	if err == nil {
-		_, _, err = k.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpBeginUpload, Upload: uint64(id), Number: u.Number})
+		_, _, err = co.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpBeginUpload, Upload: uint64(id), Number: u.Number})
 	}
 	if err == nil {
-		err = k.addTargets(ctx, id, targets)
+		err = co.addTargets(ctx, id, targets)
 	}
 	if err != nil {
-		_ = k.End(ctx, id) // or else its lease ends it
+		_ = co.End(ctx, id) // or else its lease ends it
 	}
 	if end, ok := errors.AsType[*fault.NotFound](err); ok { // a client would take that for a node without uploads
 		return &fault.NotApplied{Code: end.Code, Reason: end.Reason, RetryAfter: time.Second}
@@ -65,31 +65,31 @@ func (k *Keeper) Begin(ctx context.Context, id upload.ID, lease int64, targets [
 }
 
 // Renew restarts an upload's lease, and adds targets.
-func (k *Keeper) Renew(ctx context.Context, id upload.ID, targets []string) error {
+func (co *Coordinator) Renew(ctx context.Context, id upload.ID, targets []string) error {
 	// A document that changes all the time would keep replacements from beginning.
-	if u := k.Document.Newest().Upload(id); u == nil || u.Renewed != k.Clock.Now() {
-		if err := k.change(ctx, cluster.UploadChange{ID: id}); err != nil {
+	if u := co.Document.Newest().Upload(id); u == nil || u.Renewed != co.Clock.Now() {
+		if err := co.change(ctx, cluster.UploadChange{ID: id}); err != nil {
 			return err
 		}
 	}
-	if err := k.CheckOpen(ctx, id); err != nil {
+	if err := co.CheckOpen(ctx, id); err != nil {
 		return err
 	}
-	return k.addTargets(ctx, id, targets)
+	return co.addTargets(ctx, id, targets)
 }
 
-func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) error {
+func (co *Coordinator) addTargets(ctx context.Context, id upload.ID, titles []string) error {
 	if len(titles) == 0 {
 		return nil
 	}
-	if err := k.Capacity.AdmitDraft(); err != nil { // targets take memory too
+	if err := co.Capacity.AdmitDraft(); err != nil { // targets take memory too
 		return err
 	}
 	records := make([]fsm.Record, len(titles))
 	for i, title := range titles {
 		records[i] = fsm.Record{Op: fsm.OpAddTarget, Upload: uint64(id), Segment: []byte(title)}
 	}
-	status, _, err := k.Shards.WriteEverywhere(ctx, records...)
+	status, _, err := co.Shards.WriteEverywhere(ctx, records...)
 	switch status {
 	case fsm.SegmentsFull:
 		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "too many uploads are waiting to replace one of these segments, or the open ones have named too many in all: wait until some have ended"}
@@ -100,23 +100,23 @@ func (k *Keeper) addTargets(ctx context.Context, id upload.ID, titles []string) 
 }
 
 // End ends an upload, if it is open.
-func (k *Keeper) End(ctx context.Context, id upload.ID) error {
-	return k.change(ctx, cluster.UploadChange{ID: id, End: true})
+func (co *Coordinator) End(ctx context.Context, id upload.ID) error {
+	return co.change(ctx, cluster.UploadChange{ID: id, End: true})
 }
 
 // AwaitTidy gives the shards a moment to remove the drafts of an upload that has ended.
-func (k *Keeper) AwaitTidy(ctx context.Context, id upload.ID) {
+func (co *Coordinator) AwaitTidy(ctx context.Context, id upload.ID) {
 	const draftsWait = 3 * time.Second
 	ctx, cancel := context.WithTimeout(ctx, draftsWait)
 	defer cancel()
-	for ctx.Err() == nil && k.draftSizes()[id] > 0 {
+	for ctx.Err() == nil && co.draftSizes()[id] > 0 {
 		wait.Pause(ctx, draftsWait/100)
 	}
 }
 
 // draftSizes returns the members in the drafts of each upload, as far as this node knows.
-func (k *Keeper) draftSizes() map[upload.ID]int64 {
-	counts, _ := k.Reader.UnsortedCounts()
+func (co *Coordinator) draftSizes() map[upload.ID]int64 {
+	counts, _ := co.Reader.UnsortedCounts()
 	sizes := make(map[upload.ID]int64)
 	for _, s := range counts {
 		sizes[draft.UploadOf(s.Title)] += s.UsersCount
@@ -124,12 +124,12 @@ func (k *Keeper) draftSizes() map[upload.ID]int64 {
 	return sizes
 }
 
-func (k *Keeper) change(ctx context.Context, c cluster.UploadChange) error {
-	if err := k.Topology.Peers.Require(peers.Version060); err != nil {
+func (co *Coordinator) change(ctx context.Context, c cluster.UploadChange) error {
+	if err := co.Topology.Peers.Require(peers.Version060); err != nil {
 		return err
 	}
-	c.Renewed = k.Clock.Now()
-	return k.Topology.Propose(ctx, cluster.Command{Upload: &c})
+	c.Renewed = co.Clock.Now()
+	return co.Topology.Propose(ctx, cluster.Command{Upload: &c})
 }
 
 const unknownCause = "its lease was over, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"

@@ -3,7 +3,7 @@
 //
 //	log     a  b  [replace S]  c  S+  d  erase  S+  e
 //	others  a  b               c      d  erase      e
-//	job           sweep ................... then S+ S+ from the outbox, which keeps everything until the cursor has passed
+//	job           worker .................. then S+ S+ from the outbox, which keeps everything until the cursor has passed
 //
 // An erasure overtakes too, so the job leaves out what it would have written of that user before. A further change of
 // a held segment is another job, which waits for the first. [pglayout.Aside] is the state, and is stored with the cursor.
@@ -80,16 +80,16 @@ const (
 )
 
 const (
-	sweepsMax  = 3                      // at once
+	workersMax = 3                      // at once
 	roundEvery = 200 * time.Millisecond // while no writes come
 )
 
-// scheduler starts the sweeps, and writes all else. It belongs to one goroutine.
+// scheduler starts the workers, and writes all else. It belongs to one goroutine.
 type scheduler struct {
 	o       *Options
 	turns   *turns
-	sweeps  *errgroup.Group
-	started map[uint64]bool // the jobs that have had a sweep, by entry
+	workers *errgroup.Group
+	started map[uint64]bool // the jobs that have had a worker, by entry
 	erased  int             // how many users the jobs must leave out, as of its last turn
 }
 
@@ -100,9 +100,9 @@ func Run(ctx context.Context, o Options) error {
 	position := o.Writer.Cursor.Position()
 	overtakes := len(position.Aside.Jobs) > 0 || position.At >= 0 && o.Writer.TakesLargeLists(ctx)
 	s := &scheduler{o: &o, turns: newTurns(o.Writer, o.Progressed, overtakes), started: make(map[uint64]bool)}
-	s.sweeps, ctx = errgroup.WithContext(ctx)
-	s.sweeps.Go(func() error { return s.run(ctx) })
-	return s.sweeps.Wait()
+	s.workers, ctx = errgroup.WithContext(ctx)
+	s.workers.Go(func() error { return s.run(ctx) })
+	return s.workers.Wait()
 }
 
 func (s *scheduler) position() writer.Position { return s.o.Writer.Cursor.Position() }
@@ -119,7 +119,7 @@ func (s *scheduler) run(ctx context.Context) error {
 		if err := round(ctx); err != nil || len(s.position().Aside.Jobs) == 0 {
 			return err
 		}
-		if time.Since(checked) > writer.CheckEvery { // a sweep may only read for minutes
+		if time.Since(checked) > writer.CheckEvery { // a worker may only read for minutes
 			if err := s.turns.take(func() error { return s.o.Writer.Cursor.Check(ctx) }); err != nil {
 				return err
 			}
@@ -169,7 +169,7 @@ func (s *scheduler) resume(ctx context.Context) error {
 	}
 }
 
-// round moves each job on that has no sweep at work, and then the other writes.
+// round moves each job on that has no running worker, and then the other writes.
 func (s *scheduler) round(ctx context.Context) error {
 	if s.o.Writer.OwesReset() {
 		return s.turns.take(func() error { return s.o.Writer.ResetWebhooks(ctx) })
@@ -181,7 +181,7 @@ func (s *scheduler) round(ctx context.Context) error {
 		if err := s.followParents(ctx, state); err != nil {
 			return err
 		}
-		if err := s.startSweeps(ctx, state); err != nil {
+		if err := s.startWorkers(ctx, state); err != nil {
 			return err
 		}
 		for _, j := range state.Jobs {
@@ -244,8 +244,8 @@ func (s *scheduler) tellParents(ctx context.Context, note writer.Note) error {
 	return s.o.Writer.Write(ctx, writer.Flush{To: s.position(), Note: note})
 }
 
-// startSweeps starts the sweeps of the jobs that have no segment in common with an earlier job.
-func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error {
+// startWorkers starts the workers of the jobs that have no segment in common with an earlier job.
+func (s *scheduler) startWorkers(ctx context.Context, state pglayout.Aside) error {
 	running := 0
 	for _, j := range state.Jobs {
 		if s.started[j.Entry] && j.Through == 0 {
@@ -254,7 +254,7 @@ func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error
 	}
 	for _, j := range state.Jobs {
 		waits := slices.ContainsFunc(j.Titles, func(title string) bool { return state.Owner(j.Entry-1, title) != 0 })
-		if waits || j.Parents || j.Through > 0 || s.started[j.Entry] || running >= sweepsMax {
+		if waits || j.Parents || j.Through > 0 || s.started[j.Entry] || running >= workersMax {
 			continue
 		}
 		b, err := s.o.Reader.Between(ctx, j.Entry-1, j.Entry, 1)
@@ -270,15 +270,15 @@ func (s *scheduler) startSweeps(ctx context.Context, state pglayout.Aside) error
 	return nil
 }
 
-// start begins the sweep of a job, which has these records of its entry.
+// start starts the worker of a job, which has these records of its entry.
 func (s *scheduler) start(ctx context.Context, j pglayout.Job, entry batch.Batch) {
 	s.started[j.Entry] = true
-	s.sweeps.Go(func() error {
-		sweep := &sweep{o: s.o, turns: s.turns, job: j, time: entry.Entries[0].Time}
-		if err := sweep.run(ctx, entry.Records); err != nil {
+	s.workers.Go(func() error {
+		w := &worker{o: s.o, turns: s.turns, job: j, time: entry.Entries[0].Time}
+		if err := w.run(ctx, entry.Records); err != nil {
 			return &Error{j.Entry, err}
 		}
-		s.o.Node.Took(writer.Swept)
+		s.o.Node.Took(writer.AsJob)
 		return nil
 	})
 }

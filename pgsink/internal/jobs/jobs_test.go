@@ -32,7 +32,7 @@ func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
 	}
 }
 
-func TestOthersWaitForOnePieceOfASweep(t *testing.T) {
+func TestOthersWaitForOnePieceOfAJob(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		turns, order := newTurns(new(writer.Writer), nil, true), ""
 		write := func(who string) {
@@ -42,15 +42,15 @@ func TestOthersWaitForOnePieceOfASweep(t *testing.T) {
 				return nil
 			})
 		}
-		var sweeping sync.WaitGroup
-		sweeping.Go(func() {
+		var working sync.WaitGroup
+		working.Go(func() {
 			for range 3 {
 				write("s")
 			}
 		})
 		synctest.Wait()
 		write("o")
-		sweeping.Wait()
+		working.Wait()
 		if order != "soss" {
 			t.Errorf("the turns were %s", order)
 		}

@@ -9,12 +9,12 @@ import (
 	"headcount/pgsink/internal/writer"
 )
 
-// turns is all that the goroutines of the sweeps and of the scheduler share. They take turns at the writer.
+// turns is all that the goroutines of the workers and of the scheduler share. They take turns at the writer.
 type turns struct {
 	writer     *writer.Writer
 	progressed func(entry uint64)
 	overtakes  bool
-	lock       chan struct{} // serves in the order of asking; a [sync.Mutex] would give a sweep two turns for each of the others
+	lock       chan struct{} // serves in the order of asking; a [sync.Mutex] would give a worker two turns for each of the others
 
 	erased *writer.Erasures // only for whoever has the turn
 }

@@ -32,30 +32,30 @@ type kept struct {
 
 // retain deletes the rows that expired long ago. A row stays if it is renewed meanwhile, or if a foreign key or a trigger
 // refuses its deletion.
-func (k *Keeper) retain(ctx context.Context) error {
-	table, err := k.Schema.ReadLayout(ctx)
+func (cl *Cleaner) retain(ctx context.Context) error {
+	table, err := cl.Schema.ReadLayout(ctx)
 	if err != nil {
 		return err
 	}
-	limit := fmt.Sprintf(`(least(now(), to_timestamp(%d)) - %d * interval '1 second')`, k.Now(), k.Retention/time.Second) // either clock may be wrong
+	limit := fmt.Sprintf(`(least(now(), to_timestamp(%d)) - %d * interval '1 second')`, cl.Now(), cl.Retention/time.Second) // either clock may be wrong
 	for {
-		tids, err := k.DB.ListTIDs(ctx, table.Expired(limit))
+		tids, err := cl.DB.ListTIDs(ctx, table.Expired(limit))
 		if err != nil {
 			return err
 		}
 		var deleted int64
 		var stay kept
-		err = k.DB.Revise(ctx, tids, k.Pause, func(ctx context.Context, tx pgx.Tx, tids []string) error {
+		err = cl.DB.Revise(ctx, tids, cl.Pause, func(ctx context.Context, tx pgx.Tx, tids []string) error {
 			gone, err := deleteRows(ctx, tx, tids, `expired_segment < `+limit, &stay)
 			deleted += gone
-			k.Deleted(int(gone))
+			cl.Deleted(int(gone))
 			return err
 		})
 		if stay.rows > 0 {
-			k.Logger.Warn("PostgreSQL refuses to delete rows that expired long ago: they stay", "rows", stay.rows, "sqlstate", stay.state)
+			cl.Logger.Warn("PostgreSQL refuses to delete rows that expired long ago: they stay", "rows", stay.rows, "sqlstate", stay.state)
 		}
 		if deleted > 0 {
-			k.Logger.Info("deleted rows that expired long ago", "rows", deleted, "retention", k.Retention)
+			cl.Logger.Info("deleted rows that expired long ago", "rows", deleted, "retention", cl.Retention)
 		}
 		if err != nil || deleted == 0 || len(tids) < database.TIDsMax {
 			return err

@@ -12,8 +12,8 @@ import (
 // 300 segments. The rows that have come due in the six hours since the last pass are scattered over all of it.
 func BenchmarkRetention(b *testing.B) {
 	const rows = 5_000_000
-	url, k, deleted := newKeeper(b, "")
-	k.Retention, k.Pause = 30*24*time.Hour, 50*time.Millisecond
+	url, cl, deleted := newCleaner(b, "")
+	cl.Retention, cl.Pause = 30*24*time.Hour, 50*time.Millisecond
 	for first := 0; first < rows; first += 100_000 {
 		pgtest.Exec(b, url, fmt.Sprintf(`
 			INSERT INTO users (id, segment, expired_segment)
@@ -22,7 +22,7 @@ func BenchmarkRetention(b *testing.B) {
 	}
 	pgtest.Exec(b, url, `VACUUM ANALYZE users`)
 	b.ResetTimer()
-	if err := k.retain(b.Context()); err != nil {
+	if err := cl.retain(b.Context()); err != nil {
 		b.Fatal(err)
 	}
 	b.ReportMetric(float64(*deleted), "rows")

@@ -15,8 +15,8 @@ import (
 	"headcount/pgsink/internal/migrate"
 )
 
-// Keeper runs the periodic deletions, called chores. Set its fields once; it is then safe for concurrent use.
-type Keeper struct {
+// Cleaner runs the periodic deletions, called chores. Set its fields once; it is then safe for concurrent use.
+type Cleaner struct {
 	DB     database.DB
 	Schema *migrate.Schema
 	Now    func() int64 // the cluster's time
@@ -46,44 +46,44 @@ const (
 )
 
 // Run repeats the chores until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
-	scrub := func(ctx context.Context) error { return drafts.Scrub(ctx, k.DB, k.Now()) }
+func (cl *Cleaner) Run(ctx context.Context) {
+	scrub := func(ctx context.Context) error { return drafts.Scrub(ctx, cl.DB, cl.Now()) }
 	chores := []chore{
 		{"removing erased users from headcount_drafts", scrubEvery, scrubEvery, scrub},
-		{"deleting suppressions that are over", min(time.Minute, k.Every), k.Every, k.expireSuppressions},
+		{"deleting suppressions that are over", min(time.Minute, cl.Every), cl.Every, cl.expireSuppressions},
 	}
-	if k.Retention > 0 {
-		chores = append(chores, chore{"deleting rows that expired long ago", 0, k.Every, k.retain})
+	if cl.Retention > 0 {
+		chores = append(chores, chore{"deleting rows that expired long ago", 0, cl.Every, cl.retain})
 	}
 	var running sync.WaitGroup
 	for _, c := range chores {
-		running.Go(func() { k.repeat(ctx, c) })
+		running.Go(func() { cl.repeat(ctx, c) })
 	}
 	running.Wait()
 }
 
-func (k *Keeper) repeat(ctx context.Context, c chore) {
-	defer k.failures.Delete(c.name)
+func (cl *Cleaner) repeat(ctx context.Context, c chore) {
+	defer cl.failures.Delete(c.name)
 	wait.Pause(ctx, c.first)
 	for ctx.Err() == nil {
-		wait.Pause(ctx, k.attempt(ctx, c))
+		wait.Pause(ctx, cl.attempt(ctx, c))
 	}
 }
 
 // attempt does a chore, and returns how long to wait then.
-func (k *Keeper) attempt(ctx context.Context, c chore) time.Duration {
-	if !k.Schema.Has(migrate.Released) { // the copy says why
+func (cl *Cleaner) attempt(ctx context.Context, c chore) time.Duration {
+	if !cl.Schema.Has(migrate.Released) { // the copy says why
 		return min(c.every, time.Second)
 	}
 	began := time.Now()
 	err := database.Explain(c.do(ctx))
 	rest := min(restFactor*time.Since(began), restMax)
 	if err == nil || ctx.Err() != nil {
-		k.failures.Delete(c.name)
+		cl.failures.Delete(c.name)
 		return max(c.every, rest)
 	}
-	if _, known := k.failures.Swap(c.name, err); !known {
-		k.Logger.Warn(c.name+" has failed; trying again", "error", err)
+	if _, known := cl.failures.Swap(c.name, err); !known {
+		cl.Logger.Warn(c.name+" has failed; trying again", "error", err)
 	}
 	if _, answered := database.ServerError(err); !answered { // the time has most likely gone into waiting
 		rest = time.Since(began)
@@ -92,8 +92,8 @@ func (k *Keeper) attempt(ctx context.Context, c chore) time.Duration {
 }
 
 // Failures names the chores whose last attempt has failed, each with its error.
-func (k *Keeper) Failures() (all []string) {
-	for name, err := range k.failures.Range {
+func (cl *Cleaner) Failures() (all []string) {
+	for name, err := range cl.failures.Range {
 		all = append(all, fmt.Sprintf("%s fails: %s", name, err))
 	}
 	slices.Sort(all)
@@ -107,11 +107,11 @@ WITH deleted AS (DELETE FROM headcount_suppressions WHERE until < least(now(), t
     AND ctid = ANY (ARRAY(SELECT ctid FROM headcount_suppressions WHERE until < least(now(), to_timestamp($1::bigint)) AND isfinite(until) LIMIT 5000)) RETURNING 1)
 SELECT EXISTS (TABLE deleted)`
 
-func (k *Keeper) expireSuppressions(ctx context.Context) error {
+func (cl *Cleaner) expireSuppressions(ctx context.Context) error {
 	var more bool
-	err := k.DB.Get(ctx, database.SQL(`SELECT to_regclass('headcount_suppressions') IS NOT NULL`), &more)
+	err := cl.DB.Get(ctx, database.SQL(`SELECT to_regclass('headcount_suppressions') IS NOT NULL`), &more)
 	for more && err == nil {
-		err = k.DB.Get(ctx, database.SQL(sqlExpireSuppressions, k.Now()), &more)
+		err = cl.DB.Get(ctx, database.SQL(sqlExpireSuppressions, cl.Now()), &more)
 	}
 	return err
 }

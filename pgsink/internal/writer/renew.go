@@ -33,7 +33,7 @@ WHERE u.id = excluded.id AND (u.id, u.segment) >= (excluded.id, excluded.segment
 func (w *Writer) sampleRows() int { return w.node.PieceRows / 8 }
 
 // renewsPages reports whether a sample of the puts renews rows that lie side by side, as when a list is imported again. A
-// job's flushes are left alone: a sweep has its own stripes, and no job may touch a user whose erasure has overtaken it.
+// job's flushes are left alone: its worker has its own stripes, and no job may touch a user whose erasure has overtaken it.
 func (w *Writer) renewsPages(ctx context.Context, flushes []*Flush) (yes bool) {
 	puts := flushes[0].Effect.Puts
 	isLarge := puts.Len() >= 2*w.sampleRows() && puts.Len()*len(flushes) >= Stripes*w.sampleRows()

@@ -8,7 +8,7 @@
 //	bisect   refused rows are found, and go to the quarantine           bisect.go
 //	chunk    the members of a large draft are appended elsewhere        segments.go
 //	expand   a change of small segments becomes rows                    segments.go
-//	sweep    a change of large segments takes many flushes              package jobs
+//	sweep    a change of large segments is a job of many flushes        package jobs
 package writer
 
 import (
@@ -57,11 +57,11 @@ const (
 	Bisected        Route = "bisect"
 	Chunked         Route = "chunk"
 	Expanded        Route = "expand"
-	Swept           Route = "sweep"
+	AsJob           Route = "sweep" // the label is released; it has nothing to do with the sweep of package fsm
 )
 
 // Routes lists every [Route].
-var Routes = []Route{Inserted, Renewed, RenewedInSlices, Overlapped, OverlappedInJob, Bisected, Chunked, Expanded, Swept}
+var Routes = []Route{Inserted, Renewed, RenewedInSlices, Overlapped, OverlappedInJob, Bisected, Chunked, Expanded, AsJob}
 
 // Shard is what a writer needs to know about the shard that it copies.
 type Shard struct {

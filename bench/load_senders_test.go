@@ -7,11 +7,11 @@ import (
 	"headcount/internal/testenv"
 )
 
-func TestASweepMeasuresEachNumberOfSenders(t *testing.T) {
+func TestASeriesMeasuresEachNumberOfSenders(t *testing.T) {
 	testenv.Long(t, "starts a cluster for each form")
 	for i, form := range drive.Forms {
-		var found sweepReport
-		exit, printed := bench(t, &found, "load", "--sweep", "1,4", "--bulk", "200", "--users", "1000", "--duration", "300ms", "--beside", "50",
+		var found seriesReport
+		exit, printed := bench(t, &found, "load", "--senders", "1,4", "--bulk", "200", "--users", "1000", "--duration", "300ms", "--beside", "50",
 			"--body", string(form), "--through", []string{"all", "leader", "follower"}[i%3], "--data", t.TempDir())
 		if exit != exitGood || len(found.Steps) != 2 {
 			t.Fatalf("%s: exit status %d:\n%s", form, exit, printed)

@@ -36,7 +36,7 @@ func split(records []fsm.Record) (parts []part) {
 	return append(parts, part{rows: records[begin:]})
 }
 
-// sweep works off an entry that changes large segments. These may have millions
+// worker works off an entry that changes large segments. These may have millions
 // of members, too many for one transaction. So each part has steps, and the job says how many of them are done:
 //
 //	1  the rows before the change are written
@@ -49,7 +49,7 @@ func split(records []fsm.Record) (parts []part) {
 //
 // Earlier releases deleted all members in step 2, and put the new ones in step 3. Either release can continue the other's
 // work.
-type sweep struct {
+type worker struct {
 	o     *Options
 	turns *turns
 	job   pglayout.Job
@@ -79,22 +79,22 @@ func fitPiece(rows int, took time.Duration) int {
 	return min(max(fitting, pieceRowsMin), pieceRowsMax)
 }
 
-func (s *sweep) run(ctx context.Context, records []fsm.Record) error {
+func (w *worker) run(ctx context.Context, records []fsm.Record) error {
 	parts := split(records)
 	changes, after := parts[:len(parts)-1], parts[len(parts)-1].rows
-	s.steps = len(changes)*partSteps + rowsWritten
+	w.steps = len(changes)*partSteps + rowsWritten
 	if len(after) == 0 && len(changes) > 0 {
-		s.steps = (len(changes)-1)*partSteps + changes[len(changes)-1].lastStep()
+		w.steps = (len(changes)-1)*partSteps + changes[len(changes)-1].lastStep()
 	}
 	for i, p := range changes {
-		if err := s.runPart(ctx, i*partSteps, p); err != nil {
+		if err := w.runPart(ctx, i*partSteps, p); err != nil {
 			return &SegmentError{string(p.change.Segment), err}
 		}
 	}
-	if s.job.Through > 0 {
+	if w.job.Through > 0 {
 		return nil
 	}
-	return s.writeRows(ctx, s.steps, after)
+	return w.writeRows(ctx, w.steps, after)
 }
 
 // SegmentError is the failure of a change to one segment. Its text has no title, because tokens that may see no titles can
@@ -115,28 +115,28 @@ func (p part) lastStep() int {
 }
 
 // runPart does what is left of a part. before counts the steps of the earlier parts.
-func (s *sweep) runPart(ctx context.Context, before int, p part) error {
-	done := s.job.Steps - before
+func (w *worker) runPart(ctx context.Context, before int, p part) error {
+	done := w.job.Steps - before
 	if done < rowsWritten {
-		if err := s.writeRows(ctx, before+rowsWritten, p.rows); err != nil {
+		if err := w.writeRows(ctx, before+rowsWritten, p.rows); err != nil {
 			return err
 		}
 	}
 	if done < segmentChanged {
-		if err := s.changeSegment(ctx, p.change); err != nil {
+		if err := w.changeSegment(ctx, p.change); err != nil {
 			return err
 		}
 	}
 	if done >= otherEmptied || p.change.Op != fsm.OpReplace {
 		return nil
 	}
-	return s.emptyOther(ctx, p.change, !s.turns.overtakes && done == segmentChanged)
+	return w.emptyOther(ctx, p.change, !w.turns.overtakes && done == segmentChanged)
 }
 
-func (s *sweep) writeRows(ctx context.Context, done int, rows []fsm.Record) error {
-	return s.write(ctx, done, func(f *writer.Flush) {
-		rows = slices.DeleteFunc(rows, func(r fsm.Record) bool { return s.isErased(batch.Text(r.ID)) })
-		f.Effect, f.Steps = batch.Fold(rows), batch.AppendSteps(nil, s.o.Writer.Watches(), s.time, rows...)
+func (w *worker) writeRows(ctx context.Context, done int, rows []fsm.Record) error {
+	return w.write(ctx, done, func(f *writer.Flush) {
+		rows = slices.DeleteFunc(rows, func(r fsm.Record) bool { return w.isErased(batch.Text(r.ID)) })
+		f.Effect, f.Steps = batch.Fold(rows), batch.AppendSteps(nil, w.o.Writer.Watches(), w.time, rows...)
 	})
 }
 
@@ -147,17 +147,17 @@ const (
 	sqlQuarantineRename = `UPDATE quarantine SET segment = $3 WHERE incarnation = ANY($1::text[]) AND shard = $2 AND segment = $4 AND op = 'delete'`
 )
 
-func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
-	title, shard := batch.Text(change.Segment), int32(s.o.Shard)
-	if err := s.exec(ctx, s.job.Steps, database.SQL(sqlQuarantineEmpty, s.o.Incarnations, shard, change.Segment)); err != nil {
+func (w *worker) changeSegment(ctx context.Context, change fsm.Record) error {
+	title, shard := batch.Text(change.Segment), int32(w.o.Shard)
+	if err := w.exec(ctx, w.job.Steps, database.SQL(sqlQuarantineEmpty, w.o.Incarnations, shard, change.Segment)); err != nil {
 		return err
 	}
 	op, rename := feed.Empty, database.Statement{}
 	if change.Op == fsm.OpReplace {
-		op, rename = feed.Replace, database.SQL(sqlQuarantineRename, s.o.Incarnations, shard, change.Segment, change.With)
+		op, rename = feed.Replace, database.SQL(sqlQuarantineRename, w.o.Incarnations, shard, change.Segment, change.With)
 	}
-	err := s.writeDifferences(ctx, change.Number, title, batch.Text(change.With), func(f *writer.Flush, members []diff.Member) {
-		now := max(s.o.Node.Feed.Facts().Now, s.time)
+	err := w.writeDifferences(ctx, change.Number, title, batch.Text(change.With), func(f *writer.Flush, members []diff.Member) {
+		now := max(w.o.Node.Feed.Facts().Now, w.time)
 		f.Effect.Puts.Exact = true
 		for _, m := range members {
 			if m.New == diff.Absent {
@@ -166,67 +166,67 @@ func (s *sweep) changeSegment(ctx context.Context, change fsm.Record) error {
 				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.New)
 			}
 			if isRenewal := m.Old > now && m.New > m.Old; !isRenewal {
-				s.addStep(f, feed.Step{Op: op, ID: m.ID, Segment: title, Expiry: max(m.New, 0)})
+				w.addStep(f, feed.Step{Op: op, ID: m.ID, Segment: title, Expiry: max(m.New, 0)})
 			}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return s.complete(ctx, change.Number, title, rename)
+	return w.complete(ctx, change.Number, title, rename)
 }
 
 // emptyOther is step 3. With mayLack, it also puts the members into the replaced segment: an earlier release may have done step 2.
-func (s *sweep) emptyOther(ctx context.Context, change fsm.Record, mayLack bool) error {
+func (w *worker) emptyOther(ctx context.Context, change fsm.Record, mayLack bool) error {
 	title, other := batch.Text(change.Segment), batch.Text(change.With)
-	err := s.writeDifferences(ctx, change.Number, other, "", func(f *writer.Flush, members []diff.Member) {
+	err := w.writeDifferences(ctx, change.Number, other, "", func(f *writer.Flush, members []diff.Member) {
 		for _, m := range members {
 			f.Effect.Deletes.Add(fsm.OpDelete, m.ID, other, 0)
-			s.addStep(f, feed.Step{Op: feed.Empty, ID: m.ID, Segment: other})
+			w.addStep(f, feed.Step{Op: feed.Empty, ID: m.ID, Segment: other})
 			if mayLack {
 				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.Old)
-				s.addStep(f, feed.Step{Op: feed.Replace, ID: m.ID, Segment: title, Expiry: m.Old})
+				w.addStep(f, feed.Step{Op: feed.Replace, ID: m.ID, Segment: title, Expiry: m.Old})
 			}
 		}
 	})
 	if err != nil {
 		return err
 	}
-	return s.complete(ctx, change.Number, other, database.Statement{})
+	return w.complete(ctx, change.Number, other, database.Statement{})
 }
 
 // complete ends the step that has changed a segment.
-func (s *sweep) complete(ctx context.Context, number uint64, title string, finally database.Statement) error {
-	return s.write(ctx, s.job.Steps+1, func(f *writer.Flush) {
-		f.Changes, f.Finally = []batch.Change{{Title: title, Entry: s.job.Entry, Number: number}}, finally
+func (w *worker) complete(ctx context.Context, number uint64, title string, finally database.Statement) error {
+	return w.write(ctx, w.job.Steps+1, func(f *writer.Flush) {
+		f.Changes, f.Finally = []batch.Change{{Title: title, Entry: w.job.Entry, Number: number}}, finally
 	})
 }
 
-func (s *sweep) addStep(f *writer.Flush, step feed.Step) {
-	step.Time = s.time
-	f.Steps = s.o.Writer.Watches().Append(f.Steps, step)
+func (w *worker) addStep(f *writer.Flush, step feed.Step) {
+	step.Time = w.time
+	f.Steps = w.o.Writer.Watches().Append(f.Steps, step)
 }
 
 // writeDifferences writes, piece by piece, the members in which a segment differs from another, or from none.
-func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, other string, fill func(*writer.Flush, []diff.Member)) error {
+func (w *worker) writeDifferences(ctx context.Context, number uint64, title, other string, fill func(*writer.Flush, []diff.Member)) error {
 	const doing = "a segment is being emptied or replaced"
-	s.o.Waits(doing)
-	since := s.o.Writer.Cursor.Position()
-	check := func(ctx context.Context, tx pgx.Tx) error { return s.o.Writer.Cursor.Includes(ctx, tx, since) }
-	d, err := s.o.Comparer.Compare(ctx, diff.Segments{Old: title, New: other, HasDrafts: s.o.Writer.HasDrafts()}, diff.Shard{Owns: s.owns, Check: check})
+	w.o.Waits(doing)
+	since := w.o.Writer.Cursor.Position()
+	check := func(ctx context.Context, tx pgx.Tx) error { return w.o.Writer.Cursor.Includes(ctx, tx, since) }
+	d, err := w.o.Comparer.Compare(ctx, diff.Segments{Old: title, New: other, HasDrafts: w.o.Writer.HasDrafts()}, diff.Shard{Owns: w.owns, Check: check})
 	if err != nil {
 		return fmt.Errorf("list its members: %w", err)
 	}
 	defer d.Close()
-	for size := min(pieceRowsMin*s.o.Writer.Connections(), pieceRowsMax); d.Left > 0; {
-		s.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
-		pieces, err := d.Take(writer.Stripes, min(s.o.Writer.RowsMax(), size))
+	for size := min(pieceRowsMin*w.o.Writer.Connections(), pieceRowsMax); d.Left > 0; {
+		w.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
+		pieces, err := d.Take(writer.Stripes, min(w.o.Writer.RowsMax(), size))
 		if err != nil {
 			return fmt.Errorf("read the list of its members: %w", err)
 		}
 		var slowest time.Duration
 		for _, piece := range pieces {
-			took, err := s.writePiece(ctx, batch.Change{Title: title, Number: number, Midway: true}, piece, fill)
+			took, err := w.writePiece(ctx, batch.Change{Title: title, Number: number, Midway: true}, piece, fill)
 			if err != nil {
 				return err
 			}
@@ -234,22 +234,22 @@ func (s *sweep) writeDifferences(ctx context.Context, number uint64, title, othe
 		}
 		size = fitPiece(size, slowest)
 	}
-	return s.dropChunks(ctx, d)
+	return w.dropChunks(ctx, d)
 }
 
 // writePiece divides the members among the writer's connections, and returns how long its turn took.
-func (s *sweep) writePiece(ctx context.Context, change batch.Change, piece []diff.Member, fill func(*writer.Flush, []diff.Member)) (took time.Duration, _ error) {
-	shareRows := max(len(piece)/s.o.Writer.Connections()+1, s.o.Node.PieceRows/8) // fewer are not worth a transaction
+func (w *worker) writePiece(ctx context.Context, change batch.Change, piece []diff.Member, fill func(*writer.Flush, []diff.Member)) (took time.Duration, _ error) {
+	shareRows := max(len(piece)/w.o.Writer.Connections()+1, w.o.Node.PieceRows/8) // fewer are not worth a transaction
 	shares := slices.Collect(slices.Chunk(piece, shareRows))
-	err := s.turns.take(func() error {
+	err := w.turns.take(func() error {
 		began := time.Now()
 		flushes := make([]*writer.Flush, len(shares))
 		for i := range shares {
-			shares[i] = slices.DeleteFunc(shares[i], func(m diff.Member) bool { return s.isErased(m.ID) })
-			flushes[i] = &writer.Flush{Entry: s.job.Entry, Changes: []batch.Change{change}}
+			shares[i] = slices.DeleteFunc(shares[i], func(m diff.Member) bool { return w.isErased(m.ID) })
+			flushes[i] = &writer.Flush{Entry: w.job.Entry, Changes: []batch.Change{change}}
 			fill(flushes[i], shares[i])
 		}
-		done, err := s.turns.writeJob(ctx, s.job, flushes...)
+		done, err := w.turns.writeJob(ctx, w.job, flushes...)
 		shares, took = shares[done:], time.Since(began)
 		return err
 	})
@@ -257,47 +257,47 @@ func (s *sweep) writePiece(ctx context.Context, change batch.Change, piece []dif
 }
 
 // dropChunks removes the shard's members of a draft. A chunk from before a split also has members of other shards.
-func (s *sweep) dropChunks(ctx context.Context, d *diff.Diff) error {
+func (w *worker) dropChunks(ctx context.Context, d *diff.Diff) error {
 	for numbers := range slices.Chunk(d.OwnChunks, pieceChunks) {
-		if err := s.exec(ctx, s.job.Steps, database.SQL(drafts.SQLDrop, numbers)); err != nil {
+		if err := w.exec(ctx, w.job.Steps, database.SQL(drafts.SQLDrop, numbers)); err != nil {
 			return err
 		}
 	}
 	for _, number := range d.SharedChunks {
 		var ids []string
 		read := func(tx pgx.Tx) error {
-			return s.o.Node.DB.ForEach(ctx, tx, database.SQL(drafts.SQLIDs, number), []any{&ids}, func() {})
+			return w.o.Node.DB.ForEach(ctx, tx, database.SQL(drafts.SQLIDs, number), []any{&ids}, func() {})
 		}
-		if err := s.turns.take(func() error { return s.o.Writer.Cursor.Read(ctx, read) }); err != nil {
+		if err := w.turns.take(func() error { return w.o.Writer.Cursor.Read(ctx, read) }); err != nil {
 			return err
 		}
-		own := slices.DeleteFunc(ids, func(id string) bool { return !s.owns([]byte(id)) })
-		if err := s.exec(ctx, s.job.Steps, database.SQL(drafts.SQLRemove, number, own)); err != nil {
+		own := slices.DeleteFunc(ids, func(id string) bool { return !w.owns([]byte(id)) })
+		if err := w.exec(ctx, w.job.Steps, database.SQL(drafts.SQLRemove, number, own)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (s *sweep) owns(id []byte) bool { return s.o.Outbox.Owns(s.job.Entry, id) }
+func (w *worker) owns(id []byte) bool { return w.o.Outbox.Owns(w.job.Entry, id) }
 
-// isErased reports whether an erasure has overtaken the job. The sweep must hold the turn.
-func (s *sweep) isErased(id string) bool { return s.turns.erased.Of([]byte(id)) > s.job.Entry }
+// isErased reports whether an erasure has overtaken the job. The worker must hold the turn.
+func (w *worker) isErased(id string) bool { return w.turns.erased.Of([]byte(id)) > w.job.Entry }
 
-func (s *sweep) exec(ctx context.Context, done int, statement database.Statement) error {
-	return s.write(ctx, done, func(f *writer.Flush) { f.Finally = statement })
+func (w *worker) exec(ctx context.Context, done int, statement database.Statement) error {
+	return w.write(ctx, done, func(f *writer.Flush) { f.Finally = statement })
 }
 
 // write waits for its turn, has a flush filled, and records with it that done steps are complete.
-func (s *sweep) write(ctx context.Context, done int, fill func(*writer.Flush)) error {
-	return s.turns.take(func() error {
-		f := writer.Flush{Entry: s.job.Entry}
+func (w *worker) write(ctx context.Context, done int, fill func(*writer.Flush)) error {
+	return w.turns.take(func() error {
+		f := writer.Flush{Entry: w.job.Entry}
 		fill(&f)
-		s.job.Steps = done
-		if done == s.steps {
-			s.job.Through = s.job.Entry
+		w.job.Steps = done
+		if done == w.steps {
+			w.job.Through = w.job.Entry
 		}
-		_, err := s.turns.writeJob(ctx, s.job, &f)
+		_, err := w.turns.writeJob(ctx, w.job, &f)
 		return err
 	})
 }

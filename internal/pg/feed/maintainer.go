@@ -23,8 +23,8 @@ const (
 	horizonMargin = 2
 )
 
-// keeper does the feed's background work: see [Feed.Keep]. One node runs it, but a second does no harm.
-type keeper struct {
+// maintainer does the feed's background work: see [Feed.Keep]. One node runs it, but a second does no harm.
+type maintainer struct {
 	*Feed
 	chores   []*chore
 	expired  atomic.Int64 // the horizon up to which all timers are checked; 0: unknown
@@ -34,7 +34,7 @@ type keeper struct {
 	looked, tidied time.Time // each belongs to one chore
 }
 
-// chore is a task of the keeper that is repeated, concurrently with the other chores.
+// chore is a task of the maintainer that is repeated, concurrently with the other chores.
 type chore struct {
 	name string
 	do   func(context.Context) error
@@ -46,22 +46,22 @@ type chore struct {
 
 // Keep follows the watches, seeds them, reports expiries and deletes what is old, until ctx ends.
 func (f *Feed) Keep(ctx context.Context) {
-	k := &keeper{Feed: f, head: -1}
-	k.unneeded.Store(f.Facts().Now)
-	k.chores = []*chore{
-		{name: "telling PostgreSQL which segments are watched", do: k.follow},
-		{name: "reporting expiries", do: k.expire},
-		{name: "deleting old events and erased IDs", do: k.tidy},
-		{name: "clearing up after a watch", do: func(ctx context.Context) error { return k.repeat(ctx, sqlClear) }},
-		{name: "registering the members of a new watch, whose expiries wait for that,", do: k.seed},
+	mt := &maintainer{Feed: f, head: -1}
+	mt.unneeded.Store(f.Facts().Now)
+	mt.chores = []*chore{
+		{name: "telling PostgreSQL which segments are watched", do: mt.follow},
+		{name: "reporting expiries", do: mt.expire},
+		{name: "deleting old events and erased IDs", do: mt.tidy},
+		{name: "clearing up after a watch", do: func(ctx context.Context) error { return mt.repeat(ctx, sqlClear) }},
+		{name: "registering the members of a new watch, whose expiries wait for that,", do: mt.seed},
 	}
 	var running sync.WaitGroup
-	for i, c := range k.chores {
+	for i, c := range mt.chores {
 		c.done = time.Now()
 		running.Go(func() {
 			for ; ctx.Err() == nil; wait.Pause(ctx, choreEvery) {
 				var err error
-				if i == 0 || k.inUse.Load() {
+				if i == 0 || mt.inUse.Load() {
 					err = c.do(ctx)
 				}
 				c.mu.Lock()
@@ -72,23 +72,23 @@ func (f *Feed) Keep(ctx context.Context) {
 			}
 		})
 	}
-	f.keeper.Store(k)
+	f.maintainer.Store(mt)
 	running.Wait()
-	f.keeper.CompareAndSwap(k, nil)
+	f.maintainer.CompareAndSwap(mt, nil)
 }
 
 // Findings say what is overdue, if this node keeps the feed.
 func (f *Feed) Findings() []finding.Finding {
-	k := f.keeper.Load()
-	if k == nil {
+	mt := f.maintainer.Load()
+	if mt == nil {
 		return nil
 	}
 	facts := f.Cluster.Facts()
-	if len(facts.Watches) == 0 && !k.inUse.Load() {
+	if len(facts.Watches) == 0 && !mt.inUse.Load() {
 		return nil
 	}
 	const waits = "the feed of changes waits for PostgreSQL"
-	for _, c := range k.chores {
+	for _, c := range mt.chores {
 		c.mu.Lock()
 		late, err := time.Since(c.done).Round(time.Second), c.err
 		c.mu.Unlock()
@@ -101,76 +101,76 @@ func (f *Feed) Findings() []finding.Finding {
 			return []finding.Finding{finding.New(finding.ChangesLate, "%s has taken %s so far", c.name, late).MayFollow(waits, finding.PostgresDown)}
 		}
 	}
-	expired := k.expired.Load()
+	expired := mt.expired.Load()
 	if late := time.Duration(facts.Now-expired) * time.Second; expired > 0 && late > lateAfter {
 		return []finding.Finding{finding.New(finding.ChangesLate, "events wait for the copy to PostgreSQL, which is %s behind", late).MayFollow(waits, finding.PostgresDown, finding.PostgresBehind)}
 	}
 	return nil
 }
 
-func (k *keeper) follow(ctx context.Context) error {
-	if len(k.Cluster.Facts().Watches) == 0 && !k.inUse.Load() && time.Since(k.looked) < idleEvery {
+func (mt *maintainer) follow(ctx context.Context) error {
+	if len(mt.Cluster.Facts().Watches) == 0 && !mt.inUse.Load() && time.Since(mt.looked) < idleEvery {
 		return nil
 	}
-	k.looked = time.Now()
+	mt.looked = time.Now()
 	var have Watches
-	err := k.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) (err error) {
+	err := mt.transact(ctx, snapshot, func(ctx context.Context, tx pgx.Tx) (err error) {
 		have, err = ReadWatches(ctx, tx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	k.count(have.state.head)
-	k.inUse.Store(have.Revision != 0)
-	facts := k.Cluster.Facts()
+	mt.count(have.state.head)
+	mt.inUse.Store(have.Revision != 0)
+	facts := mt.Cluster.Facts()
 	if !have.fit(facts) {
-		return k.Align(ctx)
+		return mt.Align(ctx)
 	}
 	// Another node's stamps may be a little ahead of this one's. Following those stamps would move them further ahead too.
 	if s := have.state; facts.Stamp != 0 && max(s.clock, s.stamp-lateAfter.Microseconds()) > facts.Stamp {
-		return k.Cluster.Advance(ctx, time.Duration(max(s.clock, s.stamp)-facts.Stamp)*time.Microsecond)
+		return mt.Cluster.Advance(ctx, time.Duration(max(s.clock, s.stamp)-facts.Stamp)*time.Microsecond)
 	}
 	return nil
 }
 
 var errDoubt = errors.New("the cluster's time is in doubt")
 
-func (k *keeper) expire(ctx context.Context) error {
-	facts := k.Cluster.Facts() // before the outboxes are asked, so they have all that was acknowledged by then
+func (mt *maintainer) expire(ctx context.Context) error {
+	facts := mt.Cluster.Facts() // before the outboxes are asked, so they have all that was acknowledged by then
 	if len(facts.Watches) == 0 {
-		k.unneeded.Store(facts.Now)
-		k.expired.Store(0)
+		mt.unneeded.Store(facts.Now)
+		mt.expired.Store(0)
 		return nil
 	}
 	if !facts.Certain {
 		return errDoubt
 	}
 	var horizon int64
-	err := k.transact(ctx, writing, func(ctx context.Context, tx pgx.Tx) error {
-		oldest, err := k.oldest(ctx, tx)
+	err := mt.transact(ctx, writing, func(ctx context.Context, tx pgx.Tx) error {
+		oldest, err := mt.oldest(ctx, tx)
 		if err != nil {
 			return err
 		}
 		horizon = min(oldest, facts.Now-horizonMargin)
 		var b pgx.Batch
-		b.Queue(SQLRaise, k.Cluster.Facts().Stamp)
+		b.Queue(SQLRaise, mt.Cluster.Facts().Stamp)
 		b.Queue(`UPDATE headcount_feed SET horizon = $1 WHERE horizon < $1`, horizon)
 		return commit(ctx, tx, &b)
 	})
 	if err == nil {
-		err = k.repeat(ctx, `SELECT headcount_expire($1, $2) = $1`, facts.Now)
+		err = mt.repeat(ctx, `SELECT headcount_expire($1, $2) = $1`, facts.Now)
 	}
 	if err == nil {
-		k.expired.Store(horizon)
+		mt.expired.Store(horizon)
 	}
 	return err
 }
 
 // repeat runs a statement, whose first argument is pieceRows, for as long as it returns true.
-func (k *keeper) repeat(ctx context.Context, sql string, arguments ...any) error {
+func (mt *maintainer) repeat(ctx context.Context, sql string, arguments ...any) error {
 	for {
-		if more, err := k.do(ctx, sql, append([]any{pieceRows}, arguments...)...); err != nil || !more {
+		if more, err := mt.do(ctx, sql, append([]any{pieceRows}, arguments...)...); err != nil || !more {
 			return err
 		}
 	}

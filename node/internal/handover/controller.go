@@ -1,10 +1,10 @@
 // Package handover takes the leaderships and the clients off this node while it is unfit or drained. Package fitness
 // has the rules.
 //
-//	meter.go   measures the disk and the scheduler
-//	keeper.go  judges the node twice a second, and says what it has found
-//	others.go  says whether enough other nodes can take the clients
-//	act.go     hands over what the node leads, and gives elections the time that slow disks need
+//	meter.go       measures the disk and the scheduler
+//	controller.go  judges the node twice a second, and says what it has found
+//	others.go      says whether enough other nodes can take the clients
+//	act.go         hands over what the node leads, and gives elections the time that slow disks need
 //
 // Only the probe waits for the disk, and nothing here waits long for Raft's main loop, which may.
 package handover
@@ -29,7 +29,7 @@ import (
 	"headcount/node/internal/peers"
 )
 
-// Env is what a [Keeper] is given.
+// Env is what a [Controller] is given.
 type Env struct {
 	Self          string       // the node's ID
 	PostgresError func() error // why this node cannot use the cluster's copy, if there is one
@@ -42,8 +42,8 @@ type Env struct {
 	Logger   *slog.Logger
 }
 
-// Keeper has this node's verdict on itself. Its methods may be called from any goroutine.
-type Keeper struct {
+// Controller has this node's verdict on itself. Its methods may be called from any goroutine.
+type Controller struct {
 	Env
 	latest atomic.Pointer[verdict]
 	judged wait.Signal
@@ -58,44 +58,44 @@ type verdict struct {
 	signs fitness.Signs
 }
 
-// New returns the Keeper of a fit node. Run [Keeper.ProbeDisk], [Keeper.Judge] and [Keeper.Act].
-func New(env Env) *Keeper {
-	k := &Keeper{Env: env}
-	k.ready.unreadyAt = map[string]time.Time{}
-	k.latest.Store(new(verdict))
-	return k
+// New returns the Controller of a fit node. Run [Controller.ProbeDisk], [Controller.Judge] and [Controller.Act].
+func New(env Env) *Controller {
+	ct := &Controller{Env: env}
+	ct.ready.unreadyAt = map[string]time.Time{}
+	ct.latest.Store(new(verdict))
+	return ct
 }
 
 // Judge renews the verdict until ctx ends.
-func (k *Keeper) Judge(ctx context.Context) {
+func (ct *Controller) Judge(ctx context.Context) {
 	for ctx.Err() == nil {
 		delay, used := awaitInterval(ctx)
-		k.noteReadyNodes(time.Now())
-		others, roundTrip := k.hearFellows()
+		ct.noteReadyNodes(time.Now())
+		others, roundTrip := ct.hearFellows()
 		own := fitness.Signs{
-			Sync: k.syncTime(), Delay: delay, RoundTrip: roundTrip, NoPostgres: k.PostgresError() != nil,
-			Processors: runtime.GOMAXPROCS(0), Used: used, Saving: k.isSaving(),
+			Sync: ct.syncTime(), Delay: delay, RoundTrip: roundTrip, NoPostgres: ct.PostgresError() != nil,
+			Processors: runtime.GOMAXPROCS(0), Used: used, Saving: ct.isSaving(),
 		}
-		last := k.latest.Load()
+		last := ct.latest.Load()
 		next := last.Next(own, others)
-		k.latest.Store(&verdict{next, own})
-		k.Peers.SetGrade(next.Grade)
-		k.judged.Notify() // first, since the log may be on the disk that hangs
+		ct.latest.Store(&verdict{next, own})
+		ct.Peers.SetGrade(next.Grade)
+		ct.judged.Notify() // first, since the log may be on the disk that hangs
 		switch {
 		case last.Grade <= fitness.Recovering && next.Grade > fitness.Recovering:
-			k.Logger.Warn("this node is unfit to lead", "why", next.Why, "untilWellFor", next.Probation)
+			ct.Logger.Warn("this node is unfit to lead", "why", next.Why, "untilWellFor", next.Probation)
 		case last.Grade != fitness.Fit && next.Grade == fitness.Fit:
-			k.Logger.Info("this node is fit to lead again")
+			ct.Logger.Info("this node is fit to lead again")
 		}
 	}
 }
 
 // hearFellows returns the signs of the fellow voters that answer, and the round trip to the nearer half of them.
-func (k *Keeper) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) {
+func (ct *Controller) hearFellows() (signs []fitness.Signs, roundTrip time.Duration) {
 	var trips []time.Duration
-	for _, id := range fellows(k.Document.Newest(), k.Self) {
-		if r, heard := k.Peers.Latest(id); heard {
-			signs, trips = append(signs, r.Signs()), append(trips, k.Peers.RoundTrip(id))
+	for _, id := range fellows(ct.Document.Newest(), ct.Self) {
+		if r, heard := ct.Peers.Latest(id); heard {
+			signs, trips = append(signs, r.Signs()), append(trips, ct.Peers.RoundTrip(id))
 		}
 	}
 	return signs, fitness.RoundTrip(trips, signs)
@@ -117,32 +117,32 @@ func fellows(s *cluster.State, self string) (ids []string) {
 }
 
 // Report returns what this node tells the others.
-func (k *Keeper) Report() peers.Fitness {
-	last := k.latest.Load()
-	f := peers.Fitness{Signs: last.signs, Grade: last.Grade, Unready: k.Unready()}
-	f.Sync = k.syncTime() // as it is now, or disks that stall together would each seem the first
+func (ct *Controller) Report() peers.Fitness {
+	last := ct.latest.Load()
+	f := peers.Fitness{Signs: last.signs, Grade: last.Grade, Unready: ct.Unready()}
+	f.Sync = ct.syncTime() // as it is now, or disks that stall together would each seem the first
 	return f
 }
 
-// Unready says why clients should use other nodes, "" unless this one is slow or drained, and [Keeper.OthersSuffice].
-func (k *Keeper) Unready() string {
+// Unready says why clients should use other nodes, "" unless this one is slow or drained, and [Controller.OthersSuffice].
+func (ct *Controller) Unready() string {
 	switch {
-	case !k.isAvoided(k.Self) || !k.Peers.InForce(peers.Version060) || !k.OthersSuffice(): // an older program may be as slow
+	case !ct.isAvoided(ct.Self) || !ct.Peers.InForce(peers.Version060) || !ct.OthersSuffice(): // an older program may be as slow
 		return ""
-	case k.Document.Newest().Nodes[k.Self].Drained:
+	case ct.Document.Newest().Nodes[ct.Self].Drained:
 		return "this node is drained"
 	}
-	return "this node is slow: " + k.latest.Load().Why
+	return "this node is slow: " + ct.latest.Load().Why
 }
 
-func (k *Keeper) isAvoided(id string) bool {
-	return k.Peers.Grade(id).IsSlow() || k.Document.Newest().Nodes[id].Drained
+func (ct *Controller) isAvoided(id string) bool {
+	return ct.Peers.Grade(id).IsSlow() || ct.Document.Newest().Nodes[id].Drained
 }
 
 // Findings says why this node is not fit, if it is not.
-func (k *Keeper) Findings() []finding.Finding {
-	last := k.latest.Load()
-	f := finding.New(finding.NodeUnfit, "%s", last.Why).On(k.Self)
+func (ct *Controller) Findings() []finding.Finding {
+	last := ct.latest.Load()
+	f := finding.New(finding.NodeUnfit, "%s", last.Why).On(ct.Self)
 	switch last.Grade {
 	case fitness.Fit:
 		return nil
@@ -153,7 +153,7 @@ func (k *Keeper) Findings() []finding.Finding {
 		f.Severity = finding.Info
 		f = f.Advise("check its network, unless it is meant to be far from the other nodes")
 	case fitness.NoPostgres:
-		if err := k.PostgresError(); err != nil {
+		if err := ct.PostgresError(); err != nil {
 			f.Message += ": " + strings.Join(strings.Fields(err.Error()), " ") // pgx's has several lines
 		}
 		f = f.Advise("check its postgres.url, and its way to the server; the other nodes copy meanwhile")

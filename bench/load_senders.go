@@ -16,61 +16,61 @@ import (
 	"headcount/bench/local"
 )
 
-// sweepOptions have load drive one cluster with more and more senders of bulk requests.
-type sweepOptions struct {
-	senders []int // of each step; none: there is no sweep
+// seriesOptions have load drive one cluster with more and more senders of bulk requests.
+type seriesOptions struct {
+	senders []int // of each step; none: there is no series
 	form    string
 	through string
 }
 
-func (o *sweepOptions) define(flags *flag.FlagSet) {
-	flags.Func("sweep", "`numbers` of senders, like 4,16,320: with --bulk, measure each in turn for --duration, in place of --connections", func(text string) error {
+func (o *seriesOptions) define(flags *flag.FlagSet) {
+	flags.Func("senders", "`numbers` of senders, like 4,16,320: with --bulk, measure each in turn for --duration, in place of --connections", func(text string) error {
 		for word := range strings.SplitSeq(text, ",") {
 			senders, err := strconv.Atoi(word)
-			if err = errors.Join(err, within("sweep", senders, 1, connectionsMax)); err != nil {
+			if err = errors.Join(err, within("senders", senders, 1, connectionsMax)); err != nil {
 				return err
 			}
 			o.senders = append(o.senders, senders)
 		}
 		return nil
 	})
-	flags.StringVar(&o.form, "body", string(drive.NDJSON), "with --sweep: the `form` of the requests: ndjson, array, gzip, zstd or strict")
-	flags.StringVar(&o.through, "through", "all", "with --sweep: the `nodes` that get the requests: all, or the leader or a follower of the first shard")
+	flags.StringVar(&o.form, "body", string(drive.NDJSON), "with --senders: the `form` of the requests: ndjson, array, gzip, zstd or strict")
+	flags.StringVar(&o.through, "through", "all", "with --senders: the `nodes` that get the requests: all, or the leader or a follower of the first shard")
 }
 
-func (c *loadCommand) validateSweep() error {
-	switch o := c.sweep; {
+func (c *loadCommand) validateSeries() error {
+	switch o := c.series; {
 	case !slices.Contains(drive.Forms, drive.Form(o.form)):
 		return fmt.Errorf("--body: there is no %q: give ndjson, array, gzip, zstd or strict", o.form)
 	case !slices.Contains([]string{"all", "leader", "follower"}, o.through):
 		return fmt.Errorf("--through: there is no %q: give all, leader or follower", o.through)
 	case len(c.contenders()) > 1 || c.cluster.urls != "" || c.load.Counts || c.load.Reads > 0 || c.load.Ordered || c.rate > 0 || c.runs > 1:
-		return errors.New("--sweep writes to one cluster that it starts: leave out --url, --runs, --rate, --order, the reads and the comparisons")
+		return errors.New("--senders writes to one cluster that it starts: leave out --url, --runs, --rate, --order, the reads and the comparisons")
 	}
 	single := c.load
 	single.Bulk = 0
 	err := validateWorkload(&single, 1)
 	c.load.Seed = single.Seed
 	return errors.Join(err,
-		within("bulk", c.load.Bulk, 1, sweptBulkMax), within("nodes", c.cluster.nodes.Nodes, 2, local.NodesMax),
+		within("bulk", c.load.Bulk, 1, seriesBulkMax), within("nodes", c.cluster.nodes.Nodes, 2, local.NodesMax),
 		within("duration", c.duration, durationMin, drive.DurationMax), within("beside", c.beside, 0, rateMax),
 	)
 }
 
-// sweptBulkMax is above what fits into a body of the default limit.
-const sweptBulkMax = 1_000_000
+// seriesBulkMax is above what fits into a body of the default limit.
+const seriesBulkMax = 1_000_000
 
-// runSweep is run for --sweep.
-func (c *loadCommand) runSweep(ctx context.Context, errs io.Writer) (_ report.Report, err error) {
+// runSeries is run for --senders.
+func (c *loadCommand) runSeries(ctx context.Context, errs io.Writer) (_ report.Report, err error) {
 	service, addresses, err := c.cluster.start(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, service.Stop()) }()
-	if addresses, err = c.sweptAddresses(ctx, service, addresses); err != nil {
+	if addresses, err = c.seriesAddresses(ctx, service, addresses); err != nil {
 		return nil, err
 	}
-	single, bodies := c.load, drive.NewBodies(c.load, drive.Form(c.sweep.form))
+	single, bodies := c.load, drive.NewBodies(c.load, drive.Form(c.series.form))
 	single.Bulk = 0
 	bulk := *service
 	bulk.Open, service.Open = bodies.Open(addresses), drive.OpenHTTP(addresses)
@@ -81,11 +81,11 @@ func (c *loadCommand) runSweep(ctx context.Context, errs io.Writer) (_ report.Re
 	if _, err := drive.Fill(ctx, &bulk, each, bodies.Len()); err != nil {
 		return nil, fmt.Errorf("filling the cluster: %w", err)
 	}
-	found := &sweepReport{About: fmt.Sprintf("%s records a request as %s, through %s, %d processors, seed %d",
-		report.Grouped(float64(c.load.Bulk)), c.sweep.form, c.sweep.through, runtime.NumCPU(), c.load.Seed)}
-	for _, senders := range c.sweep.senders {
+	found := &seriesReport{About: fmt.Sprintf("%s records a request as %s, through %s, %d processors, seed %d",
+		report.Grouped(float64(c.load.Bulk)), c.series.form, c.series.through, runtime.NumCPU(), c.load.Seed)}
+	for _, senders := range c.series.senders {
 		fmt.Fprintf(errs, "%d senders\n", senders)
-		step, err := c.sweepStep(ctx, &bulk, service, single, senders)
+		step, err := c.seriesStep(ctx, &bulk, service, single, senders)
 		if err != nil {
 			return nil, err
 		}
@@ -94,9 +94,9 @@ func (c *loadCommand) runSweep(ctx context.Context, errs io.Writer) (_ report.Re
 	return found, nil
 }
 
-// sweptAddresses returns those that --through names. The addresses are in the order of the nodes' numbers.
-func (c *loadCommand) sweptAddresses(ctx context.Context, service *drive.Service, addresses []string) ([]string, error) {
-	if c.sweep.through == "all" {
+// seriesAddresses returns those that --through names. The addresses are in the order of the nodes' numbers.
+func (c *loadCommand) seriesAddresses(ctx context.Context, service *drive.Service, addresses []string) ([]string, error) {
+	if c.series.through == "all" {
 		return addresses, nil
 	}
 	now, err := askLeaders(ctx, service.As, addresses)
@@ -107,7 +107,7 @@ func (c *loadCommand) sweptAddresses(ctx context.Context, service *drive.Service
 	if len(first) < 2 {
 		return nil, fmt.Errorf("the first shard has the voters %v", first)
 	}
-	id := map[string]string{"leader": first[0], "follower": first[1]}[c.sweep.through]
+	id := map[string]string{"leader": first[0], "follower": first[1]}[c.series.through]
 	number, err := strconv.Atoi(strings.TrimPrefix(id, "n"))
 	if err != nil {
 		return nil, err
@@ -115,8 +115,8 @@ func (c *loadCommand) sweptAddresses(ctx context.Context, service *drive.Service
 	return addresses[number-1 : number], nil
 }
 
-// sweepStep measures until the last request that was sent within the duration is answered.
-func (c *loadCommand) sweepStep(ctx context.Context, bulk, beside *drive.Service, single drive.Workload, senders int) (step sweepStep, err error) {
+// seriesStep measures until the last request that was sent within the duration is answered.
+func (c *loadCommand) seriesStep(ctx context.Context, bulk, beside *drive.Service, single drive.Workload, senders int) (step seriesStep, err error) {
 	workers, err := drive.OpenWorkers(ctx, bulk, single, senders, c.duration)
 	if err != nil {
 		return step, err
@@ -138,20 +138,20 @@ func (c *loadCommand) sweepStep(ctx context.Context, bulk, beside *drive.Service
 	return step, ctx.Err()
 }
 
-// sweepReport is the steps of a sweep, in their order.
-type sweepReport struct {
-	About string      `json:"about"`
-	Steps []sweepStep `json:"steps"`
+// seriesReport is the steps of a series, in their order.
+type seriesReport struct {
+	About string       `json:"about"`
+	Steps []seriesStep `json:"steps"`
 }
 
-type sweepStep struct {
+type seriesStep struct {
 	Senders       int            `json:"senders"`
 	Bulk          drive.Figures  `json:"bulk"`
 	Beside        *drive.Figures `json:"beside,omitempty"` // the single writes
 	PeakMebibytes int64          `json:"peakMebibytes"`    // that any node has had resident, up to the end of the step
 }
 
-func (r *sweepReport) Failure() string {
+func (r *seriesReport) Failure() string {
 	for _, s := range r.Steps {
 		if !s.Bulk.Good() || s.Beside != nil && s.Beside.Failed() > 0 {
 			return fmt.Sprintf("with %d senders, a single write has failed, or bulk requests have in a way that the API does not promise", s.Senders)
@@ -161,7 +161,7 @@ func (r *sweepReport) Failure() string {
 }
 
 // Print writes a row for each step.
-func (r *sweepReport) Print(out io.Writer) {
+func (r *seriesReport) Print(out io.Writer) {
 	fmt.Fprintln(out, r.About)
 	peak := 0.0
 	for _, s := range r.Steps {

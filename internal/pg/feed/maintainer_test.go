@@ -41,7 +41,7 @@ func feedExposes(s *pgsink.Sink, sample string) func() bool {
 	}
 }
 
-func TestTheKeeperCountsEvents(t *testing.T) {
+func TestTheMaintainerCountsEvents(t *testing.T) {
 	t.Parallel()
 	w := newWatching(t, 1)
 	s := w.open()
