@@ -132,7 +132,7 @@ func (t *dayTable) stateCosts(ctx context.Context, subject string, found *report
 	of, updated := subject+", "+t.name+", ", now.updated-t.stated.updated
 	found.State(of+"rows inserted per write", (now.inserted-t.stated.inserted)/t.writes)
 	found.State(of+"rows updated per write", updated/t.writes)
-	found.State(of+"HOT share of updates", (now.hot-t.stated.hot)/max(1, updated))
+	found.State(of+"HOT fraction of updates", (now.hot-t.stated.hot)/max(1, updated))
 	found.State(of+"WAL bytes per write", (now.walBytes-t.stated.walBytes)/t.writes)
 	found.State(of+"PostgreSQL's CPU µs per write", (now.microseconds-t.stated.microseconds)/t.writes)
 	t.stated, t.writes = now, 0

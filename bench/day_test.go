@@ -12,7 +12,7 @@ import (
 	"headcount/internal/testenv/population"
 )
 
-// firstRenewals returns the share of the writers' writes that renewed a membership for the first time. Only these are sure
+// firstRenewals returns the fraction of the writers' writes that renewed a membership for the first time. Only these are sure
 // to update a row: in a small population, a fast machine renews a membership again within the same second or flush.
 func firstRenewals(people *population.Population, results report.Results, writers []string) float64 {
 	day, writes := people.Day(), uint64(0)
@@ -46,7 +46,7 @@ func TestDay(t *testing.T) {
 			t.Errorf("%s: want 0.1 rows inserted and %.2f to 0.9 updated per write:\n%s", table, least, printed)
 		}
 	}
-	if hot := facts["100 writes a request, peers, HOT share of updates"]; hot < 0.9 {
+	if hot := facts["100 writes a request, peers, HOT fraction of updates"]; hot < 0.9 {
 		t.Errorf("%.2f of the peers' updates are HOT: their table was not renewed once", hot)
 	}
 	if !strings.Contains(printed, "| headcount / against ") || !strings.Contains(printed, "| redis+postgresql / headcount ") {

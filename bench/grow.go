@@ -43,7 +43,7 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	definePopulation(flags, &c.population, &c.scale)
 	flags.Float64Var(&c.rate, "rate", 5000, "`writes` per second beside the tick and the joins")
 	flags.IntVar(&c.to, "to", 2*local.Nodes, "`nodes` that the cluster grows to")
-	flags.BoolVar(&c.stepwise, "stepwise", false, "each node joins when the last one has its share, instead of all at once")
+	flags.BoolVar(&c.stepwise, "stepwise", false, "each node joins when the last one has its replicas, instead of all at once")
 	flags.StringVar(&c.nodes.Logs, "logs", "", "`directory` that keeps the nodes' logs; it is made, and files in it are appended to")
 	flags.StringVar(&c.parts, "only", "writes,tick,restart,backup,joins", "the `parts` to measure, separated by commas: fill (with memory and the final check; "+
 		"all others but redis imply it), beside (audiences, idle and beside writes), saved (100 audiences, which stay), writes (beside an empty cluster), tick, restart, snapshots (their cost, and restarts after kill -9), "+

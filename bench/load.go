@@ -53,7 +53,7 @@ func (c *loadCommand) define(flags *flag.FlagSet) {
 	flags.BoolVar(&c.load.Counts, "counts", false, "read the counts of all segments instead of writing; the handler that does nothing sends as many bytes")
 	flags.Float64Var(&c.rate, "rate", 0, "`requests` per second, due at fixed instants from which their latency counts; 0: each connection sends its next request after the last reply")
 	flags.Float64Var(&c.beside, "beside", 0, "with --counts or --senders: single `writes` per second to the cluster all the while, also while the handler that does nothing is driven")
-	flags.Float64Var(&c.load.Reads, "reads", 0, "`share` of the requests, from 0 to 1, that read the count of one segment instead of writing")
+	flags.Float64Var(&c.load.Reads, "reads", 0, "`fraction` of the requests, from 0 to 1, that read the count of one segment instead of writing")
 	flags.IntVar(&c.runs, "runs", 1, "how often to measure")
 	flags.StringVar(&c.htmlPath, "html", "", "write a page with the figures over time to this `file` too")
 	flags.BoolVar(&c.alone, "no-baseline", false, "do not measure the handler that does nothing")

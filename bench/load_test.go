@@ -299,9 +299,9 @@ func TestReadsAndThePage(t *testing.T) {
 	}
 	reads, writes := found.runsOf("cluster, reads")[0], found.runsOf("cluster")[0]
 	requests := reads.RequestsPerSecond + writes.RequestsPerSecond
-	deviation := math.Sqrt(0.25 * 0.75 / (requests * writes.Seconds)) // of a share of so many draws
-	if share := reads.RequestsPerSecond / requests; math.Abs(share-0.25) > 6*deviation {
-		t.Errorf("%.3f of %.0f requests/s are reads", share, requests)
+	deviation := math.Sqrt(0.25 * 0.75 / (requests * writes.Seconds)) // of a fraction of so many draws
+	if fraction := reads.RequestsPerSecond / requests; math.Abs(fraction-0.25) > 6*deviation {
+		t.Errorf("%.3f of %.0f requests/s are reads", fraction, requests)
 	}
 	text, err := os.ReadFile(file)
 	if err != nil {

@@ -216,7 +216,7 @@ func (r *nightRun) measure(ctx context.Context, step string, do func() error) er
 	updated := after.updated - before.updated
 	r.found.State(of+", WAL, MB", (after.walBytes-before.walBytes)/1e6)
 	r.found.State(of+", writes to users per member", (after.inserted-before.inserted+updated+after.deleted-before.deleted)/float64(r.members))
-	r.found.State(of+", HOT share of updates", (after.hot-before.hot)/max(1, updated))
+	r.found.State(of+", HOT fraction of updates", (after.hot-before.hot)/max(1, updated))
 	return err
 }
 

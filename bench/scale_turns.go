@@ -29,7 +29,7 @@ type meteredCluster struct {
 	*store
 	turn  time.Duration
 	found *report.Jobs
-	rest  []float64            // by node: the share of a processor that it takes without load
+	rest  []float64            // by node: the fraction of a processor that it takes without load
 	costs map[string][]float64 // by part: see [meteredCluster.takeTurn]
 
 	questions []question // a large audience, and an empty one

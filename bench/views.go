@@ -148,7 +148,7 @@ func (r *viewsRun) addRedis(ctx context.Context) error {
 	return (&store{Service: redis, holding: r.holding}).writeInBulk(ctx, redisSynced, "", r.found, r.people.Memberships, r.at)
 }
 
-// warmUp gives every open session its first view, so that the turns have the share of repeats that a site has.
+// warmUp gives every open session its first view, so that the turns have the fraction of repeats that a site has.
 func (r *viewsRun) warmUp(ctx context.Context) {
 	for _, j := range r.jobs {
 		j.Load.Bulk, j.Most = r.bulk, r.round/r.bulk+1

@@ -14,7 +14,7 @@ import (
 // its manual's example with a sixth, so the warning means that a renewal has failed. Long lifetimes need no longer
 // notice than it takes to act, which is more for an authority, because all clients must learn of its successor.
 const (
-	noticeShare        = 8
+	noticeDivisor      = 8
 	noticeMax          = 30 * 24 * time.Hour
 	authorityNoticeMax = 180 * 24 * time.Hour
 )
@@ -36,11 +36,11 @@ func certificatesOf(use string, chain []*x509.Certificate) (all []certificate) {
 
 // notice returns how long before its end the certificate is warned of.
 func (c certificate) notice() time.Duration {
-	share := c.NotAfter.Sub(c.NotBefore) / noticeShare
+	notice := c.NotAfter.Sub(c.NotBefore) / noticeDivisor
 	if c.authority {
-		return min(share, authorityNoticeMax)
+		return min(notice, authorityNoticeMax)
 	}
-	return min(share, noticeMax)
+	return min(notice, noticeMax)
 }
 
 func byEnd(a, b certificate) int { return a.NotAfter.Compare(b.NotAfter) }

@@ -48,7 +48,7 @@ func openSink(c config.Postgres, budget *pgurl.Budget, keep time.Duration, dir s
 		return nil, nil
 	}
 	// Overlapping flushes wait for each other, so all of them must get a connection beside two comparisons of segments.
-	overlapping := min(c.Connections, budget.Share(pgurl.ForCopy)-2)
+	overlapping := min(c.Connections, budget.Quota(pgurl.ForCopy)-2)
 	return pgsink.Open(c.URL, pgsink.Options{
 		Shards: cluster.ShardsMax, Connections: overlapping, Budget: budget,
 		FlushRowsMax: c.FlushRowsMax, Retention: c.Retention, ChangesKeep: keep, Dir: dir, Logger: logger,

@@ -35,8 +35,8 @@ func (f filling) room() Room {
 	for id := range f.Nodes {
 		r.Free[id], r.Limits[id] = 0, f.limit
 	}
-	for number, share := range f.shares() {
-		r.Bytes[number] = int64(share * f.bytes)
+	for number, fraction := range f.userFractions() {
+		r.Bytes[number] = int64(fraction * f.bytes)
 	}
 	r.BudgetOf = func(_ string, shards int) int64 { return defaultBudget(f.limit, shards) }
 	r.SetFree(f.State)
@@ -45,12 +45,12 @@ func (f filling) room() Room {
 
 // pressure is that of the fullest node.
 func (f filling) pressure() (fullest float64) {
-	shares := f.shares()
+	fractions := f.userFractions()
 	for id := range f.Nodes {
 		held, shards := 0.0, 0
 		for number, shard := range f.Shards {
 			if shard.IsOn(id) {
-				held, shards = held+shares[number], shards+1
+				held, shards = held+fractions[number], shards+1
 			}
 		}
 		fullest = max(fullest, held*f.bytes/float64(defaultBudget(f.limit, shards)))
@@ -107,16 +107,16 @@ func (f filling) withNewDisk(id string) filling {
 func (f filling) possible() float64 {
 	least := f.pressure()
 	for f.State = f.clone(); len(f.Shards) < ShardsMax/2; f.Shards = append(f.Shards, Shard{Parent: f.Widest()}) {
-		shares, held, ids := f.shares(), map[string]float64{}, f.NodeIDs()
-		for _, share := range slices.Backward(slices.Compact(slices.Sorted(slices.Values(shares)))) {
-			for number := range shares {
-				if shares[number] != share {
+		fractions, held, ids := f.userFractions(), map[string]float64{}, f.NodeIDs()
+		for _, fraction := range slices.Backward(slices.Compact(slices.Sorted(slices.Values(fractions)))) {
+			for number := range fractions {
+				if fractions[number] != fraction {
 					continue
 				}
 				slices.SortStableFunc(ids, func(a, b string) int { return cmp.Compare(held[a], held[b]) })
 				f.Shards[number].Voters = slices.Clone(ids[:3])
 				for _, id := range ids[:3] {
-					held[id] += share
+					held[id] += fraction
 				}
 			}
 		}

@@ -63,7 +63,7 @@ func (r Room) Spread(s *State) int {
 	relieves := func(o spread) bool { return o.fits() && o.pressure*fullGain <= now.pressure }
 	for len(t.state.Shards) < ShardsMax {
 		widest := t.state.Widest()
-		isFine := t.state.shares()[widest] <= (unevenMax-1)*even // a replica more or less makes no node uneven
+		isFine := t.state.userFractions()[widest] <= (unevenMax-1)*even // a replica more or less makes no node uneven
 		isStuck := !now.fits() && len(t.state.Shards) < fullShardsPerNode*len(s.Nodes) && !slices.ContainsFunc(outcomes, relieves)
 		if isFine && !isStuck || !short && t.Bytes[widest] < spreadBytesMin || t.split(widest) != nil {
 			break
@@ -116,7 +116,7 @@ func (r Room) areAllStaying(s *State) bool {
 }
 
 func (t *trial) spread() spread {
-	o, shares := spread{shards: len(t.state.Shards)}, t.state.shares()
+	o, fractions := spread{shards: len(t.state.Shards)}, t.state.userFractions()
 	for id := range t.state.Nodes {
 		used, shards := t.usedBy(id)
 		if limit := t.Limits[id]; limit > 0 {
@@ -128,7 +128,7 @@ func (t *trial) spread() spread {
 		held := 0.0
 		for number, shard := range t.state.Shards {
 			if shard.IsOn(id) {
-				held += shares[number]
+				held += fractions[number]
 			}
 		}
 		o.fullest = max(o.fullest, held)
@@ -136,12 +136,12 @@ func (t *trial) spread() spread {
 	return o
 }
 
-// shares returns, by shard, its part of all users.
-func (s *State) shares() (shares []float64) {
+// userFractions returns, for each shard, its fraction of all users.
+func (s *State) userFractions() (fractions []float64) {
 	for _, halvings := range s.Halvings() {
-		shares = append(shares, math.Ldexp(1/float64(s.Birth.Shards), -halvings))
+		fractions = append(fractions, math.Ldexp(1/float64(s.Birth.Shards), -halvings))
 	}
-	return shares
+	return fractions
 }
 
 // Processors counts a node's processors. The zero value means that they are not known.

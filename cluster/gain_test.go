@@ -83,8 +83,8 @@ func TestSpread(t *testing.T) {
 func (s *simulation) grow(rounds int) (done bool) {
 	for range rounds {
 		room := Room{Load: Load{Free: s.load.Free, Bytes: map[int]int64{}}, InPlace: true, Budget: noRoom, Ceiling: noRoom}
-		for number, share := range s.shares() {
-			room.Bytes[number] = int64(share * (1 << 40))
+		for number, fraction := range s.userFractions() {
+			room.Bytes[number] = int64(fraction * (1 << 40))
 		}
 		wanted := room.Spread(s.State) > len(s.Shards)
 		if wanted && s.CanSplit(s.Widest()) && !slices.ContainsFunc(s.Shards, Shard.IsMoving) && len(Plan(s.State, s.load)) == 0 {
@@ -110,12 +110,12 @@ func (s *simulation) grow(rounds int) (done bool) {
 // noRoom is the budget and the ceiling of a node without a limit, which count for nothing.
 func noRoom(int64, int) int64 { return 0 }
 
-// held returns the share of the users that each node holds.
+// held returns the fraction of the users that each node holds.
 func (s *simulation) held() map[string]float64 {
 	held := map[string]float64{}
-	for number, share := range s.shares() {
+	for number, fraction := range s.userFractions() {
 		for _, id := range s.Shards[number].Voters {
-			held[id] += share
+			held[id] += fraction
 		}
 	}
 	return held

@@ -98,7 +98,7 @@ func (s *simulation) run() (copies int) {
 	return 0
 }
 
-// fewestCopies is what the nodes lack of an even share, if the fullest ones keep what does not divide.
+// fewestCopies is what the nodes lack of an even number of replicas each, if the fullest ones keep what does not divide.
 func (s *simulation) fewestCopies() (copies int) {
 	held := s.replicas()
 	maps.DeleteFunc(held, func(id string, _ int) bool { return s.Nodes[id].Silent })

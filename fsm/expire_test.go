@@ -164,7 +164,7 @@ func TestDrainedMembershipsAreFreed(t *testing.T) {
 	if got := s.Stats().Memberships; got != segments {
 		t.Fatalf("%d memberships are stored, want %d", got, segments)
 	}
-	// Each segment keeps a block of hints, a group of its histogram, and its share of the directory.
+	// Each segment keeps a block of hints, a group of its histogram, and its part of the directory.
 	if left := s.UsedBytes(); left > segments*(128+64+128) {
 		t.Errorf("%d bytes are left of %d after the tick", left, full)
 	}

@@ -61,7 +61,7 @@ func TestReadsStayExactThroughSplits(t *testing.T) {
 		})
 	}
 	for id, n := range c.nodes {
-		eventually(t, id+" holds its share", func() bool {
+		eventually(t, id+" holds its replicas", func() bool {
 			core := n.shards.Core()
 			return len(core.Established()) == shards && len(core.Replicas()) == shards/3 && !slices.ContainsFunc(core.Placed, cluster.Shard.IsMoving)
 		}, func() any { return n.document.Newest().Shards })

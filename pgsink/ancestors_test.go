@@ -23,7 +23,7 @@ func TestAChildOvertakesTheJobOfItsParent(t *testing.T) {
 			split := n.write(put("u20", "list", farOff))
 
 			child, stream := copytest.NewLog(1), Stream{testStream.Incarnation, 1}
-			child.Last, child.Share, child.Parents = split, 2, map[uint32]uint64{0: split}
+			child.Last, child.PartCount, child.Parents = split, 2, map[uint32]uint64{0: split}
 			child.Now.Store(copytest.Epoch)
 			write := func(rows ...fsm.Record) {
 				n.model.Apply(rows)
@@ -58,7 +58,7 @@ func TestAPendingReplacementIsNotCopiedTwice(t *testing.T) {
 	pending.Number, later.Number = 5, 6
 	for _, entries := range [][]fsm.Record{{pending}, {pending, later}} {
 		log := copytest.NewLog(1)
-		log.Share, log.Unheard = 1, pending.Number
+		log.PartCount, log.Unheard = 1, pending.Number
 		log.Append(copytest.Listing("own", 1, 3, farOff)...)
 		stop := lead(t, sink, testStream, log)
 		log.Drain(t)
@@ -79,7 +79,7 @@ func TestAReplacementThatIsLeftOutCountsAsIncomplete(t *testing.T) {
 	doubtful.Number = 1
 	for _, r := range []fsm.Record{put("ann", "list", farOff), doubtful} {
 		log := copytest.NewLog(1)
-		log.Share, log.Unheard = 1, doubtful.Number
+		log.PartCount, log.Unheard = 1, doubtful.Number
 		log.Append(copytest.Listing("own", 1, 3, farOff)...)
 		stop := lead(t, sink, testStream, log)
 		log.Drain(t)

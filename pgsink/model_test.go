@@ -34,7 +34,7 @@ func TestModel(t *testing.T) {
 func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	outbox, model, suppressed := copytest.NewLog(seed), memberships{}, suppressions{}
 	outbox.AckHook, outbox.InTurn = ackedAtMostCursor(t, url, testStream), seed == 4
-	outbox.Share = seed % 2 // with receipts and notes of erasures
+	outbox.PartCount = seed % 2 // with receipts and notes of erasures
 	mustMigrate(t, url)
 	pgtest.Exec(t, url, modelFaults)
 	defer pgtest.Exec(t, url, `DROP FUNCTION fail CASCADE`)

@@ -22,16 +22,16 @@ func TestLeaderKilled(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
 
-	load.Reach(load.Share(15))
+	load.Reach(load.Percent(15))
 	first := c.LeaderOf(0)
 	c.Kill(first)
-	load.Reach(load.Acknowledged() + load.Share(15)) // without the node
+	load.Reach(load.Acknowledged() + load.Percent(15)) // without the node
 	c.Start(first)
 	c.WaitReady(first)
 
 	second := anotherLeader(c, first)
 	c.Kill(second)
-	load.Reach(load.Acknowledged() + load.Share(15))
+	load.Reach(load.Acknowledged() + load.Percent(15))
 	c.Start(second)
 	c.WaitReady(second)
 
@@ -58,7 +58,7 @@ func TestNodePaused(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
 
-	load.Reach(load.Share(20))
+	load.Reach(load.Percent(20))
 	paused := c.LeaderOf(0)
 	before := load.Acknowledged()
 	c.Pause(paused)
@@ -85,11 +85,11 @@ func TestPostgresDown(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
 
-	load.Reach(load.Share(20))
+	load.Reach(load.Percent(20))
 	server.Kill()
 	down := time.Now()
 	t.Log("PostgreSQL is down")
-	load.Reach(load.Acknowledged() + load.Share(20))
+	load.Reach(load.Acknowledged() + load.Percent(20))
 	harness.Eventually(t, time.Minute, "writes gathering in the outbox", func() error { return outboxGrew(c) })
 	harness.Eventually(t, time.Minute, "all nodes telling why", func() error { return tellFailures(c, true) })
 	time.Sleep(time.Until(down.Add(outage)))
@@ -126,13 +126,13 @@ func TestPostgresSetBack(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Light(t))
 
-	load.Reach(load.Share(20))
+	load.Reach(load.Percent(20))
 	postgres.Execute(t, database, `
 		begin isolation level repeatable read;
 		create table old_users as table users;
 		create table old_cursor as table headcount_cursor;
 		commit`)
-	load.Reach(load.Share(60))
+	load.Reach(load.Percent(60))
 	postgres.Execute(t, database, `
 		begin;
 		lock table users, headcount_cursor in access exclusive mode;
@@ -180,7 +180,7 @@ func TestWholeClusterKilled(t *testing.T) {
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Usual(t))
 
-	load.Reach(load.Share(40))
+	load.Reach(load.Percent(40))
 	c.Kill(c.Nodes...)
 	c.StartAll()
 	c.WaitReady(c.Nodes...)

@@ -27,7 +27,7 @@ func TestAHealthyClusterUnderLoadHasNoFindings(t *testing.T) {
 	c.AwaitHealthy()
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Stretched(t))
 	for percent := range 100 {
-		if load.Reach(load.Share(percent)); percent == 20 {
+		if load.Reach(load.Percent(percent)); percent == 20 {
 			harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 0, "3 shards")
 		}
 		for _, n := range c.Nodes {

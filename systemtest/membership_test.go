@@ -44,13 +44,13 @@ func testJoinAndLeave(t *testing.T, join func(*harness.Cluster, *harness.Node)) 
 	c := harness.StartCluster(t, harness.Settings{PostgresURL: database})
 	founders := c.Nodes
 	light := workload.Start(t, harness.Bases(founders), workload.Light(t))
-	light.Reach(light.Share(20))
+	light.Reach(light.Percent(20))
 
 	fourth := c.AddNode()
 	join(c, fourth)
 	c.WaitReady(fourth)
 	waitFullReplica(t, fourth)
-	light.Reach(light.Share(80)) // some of it with four
+	light.Reach(light.Percent(80)) // some of it with four
 	result := light.Finish()
 	workload.Verify(t, c.Nodes, result.Model, 60, database)
 
@@ -268,7 +268,7 @@ func TestWipedNodeStaysOut(t *testing.T) {
 	harness.ParallelLight(t)
 	c := harness.StartCluster(t, harness.Settings{})
 	load := workload.Start(t, harness.Bases(c.Nodes[:2]), workload.Light(t))
-	load.Reach(load.Share(30))
+	load.Reach(load.Percent(30))
 	wiped := c.Nodes[2]
 	if err := wiped.Stop(); err != nil {
 		t.Fatal(err)

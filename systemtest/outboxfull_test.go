@@ -36,7 +36,7 @@ func TestOutboxFull(t *testing.T) {
 	})
 	// Far more than fit into the outbox.
 	load := workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 16, Writes: 20_000, PerSecond: 5000, BucketSeconds: 60, Seed: uint64(time.Now().UnixNano())})
-	load.Reach(load.Share(10))
+	load.Reach(load.Percent(10))
 	server.Kill()
 
 	acked := workload.Model{} // of the probes

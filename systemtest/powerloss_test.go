@@ -47,7 +47,7 @@ func losePowerUnderLoad(t *testing.T, shards int, wantJournal bool) {
 	options.Writes = 2000
 	load := workload.Start(t, harness.Bases(c.Nodes), options)
 
-	load.Reach(load.Share(80))
+	load.Reach(load.Percent(80))
 	for _, n := range c.Nodes {
 		c.Pause(n) // it must not see its disk fail first
 	}

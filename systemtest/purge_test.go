@@ -133,9 +133,9 @@ func TestPurgesUnderLoadLoseNothing(t *testing.T) {
 			})
 			load := workload.Start(t, harness.Bases(c.Nodes), workload.Options{Writers: 8, Writes: 10_000, PerSecond: 500, BucketSeconds: 60, Seed: 1})
 			for i, n := range c.Nodes {
-				load.Reach(load.Share(30 + 20*i))
+				load.Reach(load.Percent(30 + 20*i))
 				c.Kill(n)
-				load.Reach(load.Share(40 + 20*i))
+				load.Reach(load.Percent(40 + 20*i))
 				c.Start(n)
 				c.WaitReady(n)
 			}

@@ -29,11 +29,11 @@ func TestSnapshotRestore(t *testing.T) {
 	options.Writes = max(options.Writes, 30_000) // fewer bytes would not push a log along
 	load := workload.Start(t, harness.Bases(c.Nodes), options)
 
-	load.Reach(load.Share(10))
+	load.Reach(load.Percent(10))
 	away := c.Nodes[2]
 	c.Kill(away)
 	// What was on its way to it then has been applied by the others after that much more.
-	load.Reach(load.Share(15))
+	load.Reach(load.Percent(15))
 	reached := indexes(t, c.Running()[0])
 	harness.Eventually(t, 2*time.Minute, "every log starting after the node that is away", func() error {
 		for _, n := range c.Running() {

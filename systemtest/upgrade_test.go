@@ -93,9 +93,9 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 			})
 		}
 	}
-	load.Reach(load.Share(20))
+	load.Reach(load.Percent(20))
 	replace(c.Nodes[0], harness.Program)
-	load.Reach(load.Share(35))
+	load.Reach(load.Percent(35))
 	wantAudience(c.Nodes[0])
 	list.verify(c.Nodes[0])
 	if list == nil {
@@ -111,7 +111,7 @@ func upgradeUnderLoad(t *testing.T, release, old string) {
 		harness.WaitSaying(t, string(finding.OlderNode), "status", "--url", c.Nodes[0].Base) // their files have another value
 	}
 	replace(c.Nodes[0], old)
-	load.Reach(load.Share(50))
+	load.Reach(load.Percent(50))
 	for _, n := range c.Nodes {
 		replace(n, harness.Program)
 	}

@@ -11,7 +11,7 @@ import (
 	"headcount/client"
 )
 
-// Join starts one more node, and adds it by the join API. It does not wait until the node has its share. With TLS,
+// Join starts one more node, and adds it by the join API. It does not wait until the node has its replicas. With TLS,
 // there is no certificate for it.
 func (c *Cluster) Join(ctx context.Context) error {
 	if c.options.Nodes >= NodesMax {

@@ -40,8 +40,8 @@ func (t Tally) Count() (n uint64) {
 	return n
 }
 
-// ShareAbove returns the fraction of the observations that certainly exceed a duration; 0 if there are none.
-func (t Tally) ShareAbove(d time.Duration) float64 {
+// FractionAbove returns the fraction of the observations that certainly exceed a duration; 0 if there are none.
+func (t Tally) FractionAbove(d time.Duration) float64 {
 	all := t.Count()
 	last, _ := slices.BinarySearch(durationBounds, d)
 	clear(t[:last+1])

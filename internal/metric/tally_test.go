@@ -36,8 +36,8 @@ func TestATallyAgreesWithWhatWasObserved(t *testing.T) {
 		}
 		for _, bound := range durationBounds {
 			within, _ := slices.BinarySearch(model, bound+1)
-			if want := float64(len(model)-within) / float64(len(model)); got.ShareAbove(bound) != want {
-				t.Errorf("seed %d: the share above %v is %g, want %g", seed, bound, got.ShareAbove(bound), want)
+			if want := float64(len(model)-within) / float64(len(model)); got.FractionAbove(bound) != want {
+				t.Errorf("seed %d: the fraction above %v is %g, want %g", seed, bound, got.FractionAbove(bound), want)
 			}
 		}
 	}
@@ -45,8 +45,8 @@ func TestATallyAgreesWithWhatWasObserved(t *testing.T) {
 
 func TestAQuantileIsInterpolated(t *testing.T) {
 	var d Durations
-	if empty := d.Tally(); empty.Quantile(0.5) != 0 || empty.ShareAbove(time.Second) != 0 {
-		t.Error("an empty tally has a median or a share")
+	if empty := d.Tally(); empty.Quantile(0.5) != 0 || empty.FractionAbove(time.Second) != 0 {
+		t.Error("an empty tally has a median or a fraction")
 	}
 	d.Observe(60 * time.Millisecond)
 	if got := d.Tally().Quantile(0.5); got != 75*time.Millisecond {

@@ -6,7 +6,7 @@
 // processor is free whenever it needs one. A goroutine rests for its time of work times the claims on each processor:
 //
 //	records/s on two processors    50    1,000    4,000    12,000 or more
-//	share that it works            99%   80%      50%      25%
+//	fraction that it works         99%   80%      50%      25%
 package pace
 
 import (

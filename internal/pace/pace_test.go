@@ -8,12 +8,12 @@ import (
 	"time"
 )
 
-// Work is a sleep here, so the shares are exact.
+// Work is a sleep here, so the fractions are exact.
 func TestWorkYieldsByTheRateOfWrites(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
 	for _, c := range []struct {
 		perSecond, team int
-		share           float64
+		fraction        float64
 	}{
 		{0, 1, 1},
 		{50, 1, 0.99},
@@ -35,7 +35,7 @@ func TestWorkYieldsByTheRateOfWrites(t *testing.T) {
 			time.Sleep(time.Second)
 			team := &Team{Size: c.team}
 			p := team.Join()
-			share := func() float64 {
+			fraction := func() float64 {
 				began := time.Now()
 				for range 1000 {
 					time.Sleep(time.Millisecond)
@@ -43,7 +43,7 @@ func TestWorkYieldsByTheRateOfWrites(t *testing.T) {
 				}
 				return 1 / time.Since(began).Seconds()
 			}
-			if got := share(); math.Abs(got-c.share) > 0.02 {
+			if got := fraction(); math.Abs(got-c.fraction) > 0.02 {
 				t.Errorf("%+v: it works %.2f of the time", c, got)
 			}
 			if othersWait := c.team > 1 && c.perSecond > 4000; c.team > 1 && p.hasTurn != othersWait {

@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// Processes are at rest when they take less than restShare of a processor for restWindow.
-	restWindow = 200 * time.Millisecond
-	restShare  = 0.2
-	restWait   = 20 * time.Second // at most
+	// Processes are at rest when they take less than restFraction of a processor for restWindow.
+	restWindow   = 200 * time.Millisecond
+	restFraction = 0.2
+	restWait     = 20 * time.Second // at most
 )
 
 // Opener makes the senders of a service: see [Service.Open].
@@ -99,7 +99,7 @@ func (t Turn) Run(ctx context.Context, long time.Duration, number int) []Figures
 func AwaitRest(ctx context.Context, pids []int) {
 	for range restWait / restWindow {
 		before := local.ProcessorTime(pids)
-		if Sleep(ctx, restWindow) != nil || (local.ProcessorTime(pids)-before).Seconds() < restShare*restWindow.Seconds() {
+		if Sleep(ctx, restWindow) != nil || (local.ProcessorTime(pids)-before).Seconds() < restFraction*restWindow.Seconds() {
 			return
 		}
 	}

@@ -25,7 +25,7 @@ type Workload struct {
 	Users    int
 	Bulk     int     // records of a request; 0: single POSTs
 	Counts   bool    // GET /segments/count instead of writes
-	Reads    float64 // share of the requests that read the count of one segment
+	Reads    float64 // fraction of the requests that read the count of one segment
 	Prefix   string  // of all names
 	Seed     uint64  // of what is drawn; the same seed sends the same memberships
 	inOrder  bool    // users are not drawn: each comes once

@@ -24,7 +24,7 @@ FROM pg_index WHERE indrelid = 'users'::regclass`
 	renewalPasses = 10
 	RenewalDays   = 1
 
-	// postgresRenewal renews a share of the rows in some pages that are still as the COPY has written them.
+	// postgresRenewal renews a fraction of the rows in some pages that are still as the COPY has written them.
 	postgresRenewal = `
 UPDATE users SET expired_segment = expired_segment + interval '%d hours'
 WHERE ctid >= '(%d,0)' AND ctid < '(%d,0)' AND xmin = '%s' AND random() < 1 / %d::float8`

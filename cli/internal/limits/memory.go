@@ -40,8 +40,8 @@ func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 // A machine's memory is low when both a small fraction of it is free and that is little for the node: a large machine that other
 // programs have nearly filled may still hold all that the node needs.
 const (
-	machineFreeShare = 0.15
-	machineSpare     = 256 << 20 // beside half of the process
+	machineFreeFraction = 0.15
+	machineSpare        = 256 << 20 // beside half of the process
 )
 
 // Findings returns what is wrong with the memory of a node, whose process takes so many bytes.
@@ -52,7 +52,7 @@ func (m Memory) Findings(node string, processBytes int64) (found []finding.Findi
 			m.configured>>20, allowed>>20, limit>>20)
 		found = append(found, f.On(node))
 	}
-	isLow := m.machine.Free < min(int64(machineFreeShare*float64(m.machine.Size)), machineSpare+processBytes/2)
+	isLow := m.machine.Free < min(int64(machineFreeFraction*float64(m.machine.Size)), machineSpare+processBytes/2)
 	if isLow && (limit == 0 || limit-processBytes > m.machine.Free) {
 		f := finding.New(finding.MemoryLow, "its machine has only %d MiB of memory available, of %d MiB, and no limit refuses writes before the node is killed",
 			m.machine.Free>>20, m.machine.Size>>20)

@@ -84,7 +84,7 @@ func (w *world) removing(percent int) func(Membership) bool {
 	}
 }
 
-// write makes random changes, of which a share removes something.
+// write makes random changes, of which a fraction removes something.
 func (w *world) write(changes, removePercent int) {
 	for range changes {
 		k, segment := w.keys[w.r.IntN(len(w.keys))], w.r.Uint32N(w.segments)

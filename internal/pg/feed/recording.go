@@ -16,8 +16,8 @@ type Recording struct {
 const (
 	sqlRecord = `SELECT headcount_record($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
-	// sqlShareLock takes the lock of headcount_lock_feed in shared mode.
-	sqlShareLock = `SELECT pg_advisory_xact_lock_shared('headcount_feed'::regclass::integer, 0)`
+	// sqlSharedLock takes the lock of headcount_lock_feed in shared mode.
+	sqlSharedLock = `SELECT pg_advisory_xact_lock_shared('headcount_feed'::regclass::integer, 0)`
 )
 
 // sqlCheckHorizon fails as headcount_record does. It is a statement of its own, so that its snapshot is taken under the lock.
@@ -34,6 +34,6 @@ func (r *Recording) Queue(b *pgx.Batch, stamp int64) {
 		return
 	}
 	b.Queue(`SET LOCAL lock_timeout = 0`) // as in headcount_lock_feed
-	b.Queue(sqlShareLock)
+	b.Queue(sqlSharedLock)
 	pgurl.QueueCheck(b, sqlCheckHorizon, r.earliest)
 }

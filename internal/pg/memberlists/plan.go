@@ -55,7 +55,7 @@ func (s *selection) planPage() plan {
 	span := float64(s.Limit) / float64(s.rowsOf(cover)+1) // the page's fraction of the table
 	for _, title := range cover {
 		size := float64(s.Sizes[title])
-		if share := span + 1/(size+1); share < 1 && share*float64(s.Memberships)*float64(walkCost) < size*float64(sortCost) {
+		if fraction := span + 1/(size+1); fraction < 1 && fraction*float64(s.Memberships)*float64(walkCost) < size*float64(sortCost) {
 			p.walked = append(p.walked, title)
 		} else {
 			p.sorted = append(p.sorted, title)

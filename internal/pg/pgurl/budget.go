@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Purpose is what a node has a [Pool] for. Each has its own share of the [Budget], so that none holds up another.
+// Purpose is what a node has a [Pool] for. Each has its own quota of the [Budget], so that none holds up another.
 type Purpose int
 
 // The purposes.
@@ -42,8 +42,8 @@ type Budget struct {
 // NewBudget returns a budget of total connections, or of [BudgetMin] if that is more.
 func NewBudget(total int) *Budget { return &Budget{total: max(total, BudgetMin)} }
 
-// Share returns how many connections the pool for a purpose may have.
-func (b *Budget) Share(purpose Purpose) int {
+// Quota returns how many connections the pool for a purpose may have.
+func (b *Budget) Quota(purpose Purpose) int {
 	switch purpose {
 	case ForHealth:
 		return 1
@@ -53,7 +53,7 @@ func (b *Budget) Share(purpose Purpose) int {
 		return min(b.total/5, 6)
 	default:
 		const forSchema = 1 // outside of the pools
-		return b.total - forSchema - b.Share(ForHealth) - b.Share(ForFeedReaders) - b.Share(ForLists) - b.Share(ForFeedUpkeep)
+		return b.total - forSchema - b.Quota(ForHealth) - b.Quota(ForFeedReaders) - b.Quota(ForLists) - b.Quota(ForFeedUpkeep)
 	}
 }
 

@@ -31,7 +31,7 @@ type PoolOptions struct {
 	Limits
 	Budget      *Budget // of the node; nil: an ample one
 	Purpose     Purpose
-	Connections int           // at most, if that is less than the share of the purpose; 0: that share
+	Connections int           // at most, if that is less than the quota of the purpose; 0: that quota
 	IdleMax     time.Duration // after which a connection is closed
 	Guard       func() string // returns the statements with which each transaction begins; every semicolon separates two
 }
@@ -43,7 +43,7 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 		return nil, err
 	}
 	budget := cmp.Or(o.Budget, NewBudget(math.MaxInt32))
-	size := min(budget.Share(o.Purpose), cmp.Or(o.Connections, math.MaxInt32))
+	size := min(budget.Quota(o.Purpose), cmp.Or(o.Connections, math.MaxInt32))
 	config.MaxConns, config.MinConns, config.MinIdleConns, config.MaxConnIdleTime = int32(size), 0, 0, o.IdleMax
 	p := &Pool{address: address, guard: o.Guard, open: &connections{purpose: o.Purpose, sockets: map[*pgx.Conn]net.Conn{}}}
 	config.BeforeClose, config.ConnConfig.Tracer = p.open.remove, p.open

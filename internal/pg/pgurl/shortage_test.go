@@ -19,8 +19,8 @@ import (
 
 func TestEveryBudgetLeavesTheCopyThreeConnections(t *testing.T) {
 	for total := range 200 {
-		if b := NewBudget(total); b.Share(ForCopy) < 3 || b.Share(ForLists) < 2 || b.Share(ForFeedReaders) < 1 {
-			t.Errorf("of %d, the copy gets %d, lists %d, and the feed's readers %d", total, b.Share(ForCopy), b.Share(ForLists), b.Share(ForFeedReaders))
+		if b := NewBudget(total); b.Quota(ForCopy) < 3 || b.Quota(ForLists) < 2 || b.Quota(ForFeedReaders) < 1 {
+			t.Errorf("of %d, the copy gets %d, lists %d, and the feed's readers %d", total, b.Quota(ForCopy), b.Quota(ForLists), b.Quota(ForFeedReaders))
 		}
 	}
 }

@@ -21,7 +21,7 @@ type Log struct {
 	EntriesMax int                                           // in one batch; 0: drawn each time
 	OwnsUser   func(id []byte) bool                          // nil: every user
 	Parents    map[uint32]uint64                             // see After
-	Share      uint64                                        // see Parts
+	PartCount  uint64                                        // see Parts
 	Unheard    uint64                                        // the Revision after a Sync
 	revision   atomic.Uint64
 	Older      atomic.Bool  // some node runs an older release
@@ -107,8 +107,8 @@ func (l *Log) TakesLargeLists() bool { return !l.Older.Load() && !l.InTurn }
 // After implements pgsink.ClusterOutbox.
 func (l *Log) After() map[uint32]uint64 { return l.Parents }
 
-// Parts returns l.Share, in place of the method Parts of a node's outbox.
-func (l *Log) Parts(uint64) uint64 { return l.Share }
+// Parts returns l.PartCount, in place of the method Parts of a node's outbox.
+func (l *Log) Parts(uint64) uint64 { return l.PartCount }
 
 // Revision stands in for the method Revision of a node's outbox.
 func (l *Log) Revision() uint64 { return l.revision.Load() }

@@ -56,10 +56,10 @@ func TestSizes(t *testing.T) {
 func TestTheOrderIsScattered(t *testing.T) {
 	const sample = 100_000
 	p := Wide(1)
-	users, shares := map[int]bool{}, map[string]float64{}
+	users, fractions := map[int]bool{}, map[string]float64{}
 	count := func(what string, is bool) {
 		if is {
-			shares[what] += 1.0 / sample
+			fractions[what] += 1.0 / sample
 		}
 	}
 	for i := range sample {
@@ -76,8 +76,8 @@ func TestTheOrderIsScattered(t *testing.T) {
 	}
 	// A decade of segments gets log(10)/log(5001) = 0.27 of the draws, and a tenth of all draws are repeats.
 	for what, want := range map[string]float64{"new user": 0.99, "rising user": 0.5, "first week": 0.5, "s50 to s499": 0.3, "s500 to s5000": 0.3} {
-		if math.Abs(shares[what]-want) > 0.01 {
-			t.Errorf("%s: the share is %.3f, want %.2f", what, shares[what], want)
+		if math.Abs(fractions[what]-want) > 0.01 {
+			t.Errorf("%s: the fraction is %.3f, want %.2f", what, fractions[what], want)
 		}
 	}
 }

@@ -39,7 +39,7 @@ func TestViewsRepeatEachMembershipTenTimes(t *testing.T) {
 	}
 	// The first round has no repeats.
 	each := float64(writes-streams[0].Round()) / float64(len(times)/2-streams[0].Round())
-	if newShare := 1 - float64(renewed)/float64(len(times)); each < 9.5 || each > 10.5 || newShare < 0.09 || newShare > 0.11 {
-		t.Errorf("a membership is written %.1f times, and %.2f of them are new", each, newShare)
+	if newFraction := 1 - float64(renewed)/float64(len(times)); each < 9.5 || each > 10.5 || newFraction < 0.09 || newFraction > 0.11 {
+		t.Errorf("a membership is written %.1f times, and %.2f of them are new", each, newFraction)
 	}
 }

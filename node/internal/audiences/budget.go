@@ -3,10 +3,10 @@ package audiences
 import "time"
 
 const (
-	// Passes take one part in shareUsual of a processor on their busiest node. If the counts would get older than
-	// intervalWanted so, they take up to one part in shareMax.
-	shareUsual     = 50
-	shareMax       = 10
+	// Passes take one part in divisorUsual of a processor on their busiest node. If the counts would get older than
+	// intervalWanted so, they take up to one part in divisorMin.
+	divisorUsual   = 50
+	divisorMin     = 10
 	intervalMin    = time.Second
 	intervalWanted = 40 * time.Second
 )
@@ -23,6 +23,6 @@ func (b budget) after(began time.Time, worked time.Duration) budget {
 	if began.Before(b.changed) {
 		began = b.changed
 	}
-	least := shareMax * worked
-	return budget{began, began.Add(least), began.Add(max(intervalMin, least, min(shareUsual*worked, intervalWanted)))}
+	least := divisorMin * worked
+	return budget{began, began.Add(least), began.Add(max(intervalMin, least, min(divisorUsual*worked, intervalWanted)))}
 }

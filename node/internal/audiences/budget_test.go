@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestPassesKeepToTheirShareWhateverAsksForThem(t *testing.T) {
+func TestPassesKeepToTheirBudgetWhateverAsksForThem(t *testing.T) {
 	start := time.Unix(1, 0)
 	for worked, interval := range map[time.Duration]time.Duration{
 		time.Millisecond: time.Second, 100 * time.Millisecond: 5 * time.Second, 3 * time.Second: 40 * time.Second, 9 * time.Second: 90 * time.Second,

@@ -30,7 +30,9 @@ const (
 )
 
 // BudgetOf returns what memberships may take of a node's limit, once no node runs an older program.
-func (o *Env) BudgetOf(limit int64, shards int) int64 { return shareOf(o.roomFor(limit, shards), true) }
+func (o *Env) BudgetOf(limit int64, shards int) int64 {
+	return membershipsPart(o.roomFor(limit, shards), true)
+}
 
 // roomFor returns what is left of a limit after the node's reserve.
 func (o *Env) roomFor(limit int64, shards int) int64 {
@@ -38,9 +40,9 @@ func (o *Env) roomFor(limit int64, shards int) int64 {
 	return max(limit-max(beside, limit/4), limit/4)
 }
 
-// shareOf returns the part of some room that memberships may take. The rest is for undo records, splits and repairs.
+// membershipsPart returns the part of some room that memberships may take. The rest is for undo records, splits and repairs.
 // Older programs need half of it, because they hold two states while they install a snapshot.
-func shareOf(room int64, upgraded bool) int64 {
+func membershipsPart(room int64, upgraded bool) int64 {
 	if upgraded {
 		return room * 2 / 3
 	}
@@ -48,7 +50,7 @@ func shareOf(room int64, upgraded bool) int64 {
 }
 
 func (gd *Guard) budgetFor(limit int64, shards int) int64 {
-	return shareOf(gd.roomFor(limit, shards), gd.Document.Newest().StoresLeaves)
+	return membershipsPart(gd.roomFor(limit, shards), gd.Document.Newest().StoresLeaves)
 }
 
 // ceilingFor returns what memberships may take for the moment of a split, which borrows the room of the queues.

@@ -68,8 +68,8 @@ func (gd *Guard) overdraft(c *shards.Core, limit int64, shards int, alive func(n
 	if !growing {
 		return 0
 	}
-	budget := shareOf(gd.roomFor(limit, shards), c.Document.StoresLeaves)
-	return min(shareOf(gd.ceilingFor(limit, shards), c.Document.StoresLeaves)-budget, budget/8)
+	budget := membershipsPart(gd.roomFor(limit, shards), c.Document.StoresLeaves)
+	return min(membershipsPart(gd.ceilingFor(limit, shards), c.Document.StoresLeaves)-budget, budget/8)
 }
 
 // sizeOf counts the segments and the live memberships of a shard, as far as they are known.

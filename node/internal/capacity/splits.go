@@ -23,10 +23,10 @@ const (
 	// splitRateBytesMin keeps a few busy users, whose rate no split halves, from splitting a shard again and again.
 	splitRateBytesMin = 512 << 10
 
-	// A shard is saturated when its leader spends saturatedShare of the time applying entries. It applies one at a time,
-	// on one processor, and replicates the next only afterwards, so the share never comes near 1.
-	saturatedShare = 0.4
-	saturatedFor   = time.Minute
+	// A shard is saturated when its leader spends saturatedFraction of the time applying entries. It applies one at a time,
+	// on one processor, and replicates the next only afterwards, so the fraction never comes near 1.
+	saturatedFraction = 0.4
+	saturatedFor      = time.Minute
 )
 
 // AskForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
@@ -64,7 +64,7 @@ type saturation struct{ lasted time.Duration }
 
 // add notes a period, a part of which went into applying entries. It reports whether the shard is to split.
 func (s *saturation) add(period, applying time.Duration, wouldGain bool) bool {
-	if s.lasted += period; !wouldGain || applying.Seconds() < saturatedShare*period.Seconds() {
+	if s.lasted += period; !wouldGain || applying.Seconds() < saturatedFraction*period.Seconds() {
 		s.lasted = 0
 	}
 	return s.lasted >= saturatedFor

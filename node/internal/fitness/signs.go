@@ -78,7 +78,7 @@ var measures = []struct {
 	cause cause
 	of    func(Signs) time.Duration
 	floor time.Duration
-	busy  float64 // a node that uses this share of another's processors would be no quicker there
+	busy  float64 // a node that uses this fraction of another's processors would be no quicker there
 	text  string
 }{
 	{scheduler, func(s Signs) time.Duration { return s.Delay }, delayFloor, 0.2, "the process is scheduled %v late"},
@@ -98,10 +98,10 @@ func worstSymptom(own Signs, others []Signs) (worst symptom) {
 	if len(others) == 0 {
 		return worst
 	}
-	share := own.Used / float64(max(upperMedian(others, func(s Signs) int { return s.Processors }), 1))
+	fraction := own.Used / float64(max(upperMedian(others, func(s Signs) int { return s.Processors }), 1))
 	for _, m := range measures {
 		mine, theirs := m.of(own), upperMedian(others, m.of)
-		isBusy := share >= m.busy || m.cause == disk && own.Saving
+		isBusy := fraction >= m.busy || m.cause == disk && own.Saving
 		isExplained := isBusy && mine <= busyMax || mine <= 3*worst.figure
 		if mine < max(m.floor, worseBy*theirs) || isExplained {
 			continue

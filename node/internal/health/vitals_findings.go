@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// A disk is low when both a small share of it is free and little in bytes: a large disk that other programs have
+	// A disk is low when both a small fraction of it is free and little in bytes: a large disk that other programs have
 	// nearly filled may still hold all that the node needs. Two more snapshots must fit beside diskSpare.
-	diskFreeShare = 0.15
-	diskSpare     = 2 << 30
+	diskFreeFraction = 0.15
+	diskSpare        = 2 << 30
 	// A disk is also low, whatever its size, somewhat before it has no room for additions.
 	diskWarningFactor = 1.25
 	// diskFull has no room for the next segment of a log.
@@ -30,7 +30,7 @@ const (
 var (
 	diskLevels   = levels{raise: 1, clear: 0.8}    // the room that is wanted, over what is free
 	memoryLevels = levels{raise: 0.85, clear: 0.8} // of the budget
-	commitLevels = levels{raise: 0.5, clear: 0.25} // the share of the commits that are slow
+	commitLevels = levels{raise: 0.5, clear: 0.25} // the fraction of the commits that are slow
 	queueLevels  = levels{raise: 0.8, clear: 0.5}  // of write.queue_bytes_max; a few bulk requests at once take half
 )
 
@@ -62,7 +62,7 @@ type alarms struct {
 // update returns the findings of a node's next condition.
 func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 	if d := c.disk; d != nil && c.room != nil {
-		wanted := min(diskFreeShare*float64(d.SizeBytes), float64(diskSpare+2*c.room.SnapshotBytes))
+		wanted := min(diskFreeFraction*float64(d.SizeBytes), float64(diskSpare+2*c.room.SnapshotBytes))
 		wanted = max(wanted, diskWarningFactor*float64(diskroom.Kept(*c.room)))
 		if a.disk.update(wanted/float64(max(d.FreeBytes, 1)), diskLevels) {
 			f := finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node)
@@ -73,8 +73,8 @@ func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 		}
 	}
 	if m := c.memory; m.BudgetBytes > 0 {
-		if share := float64(m.MembershipsBytes) / float64(m.BudgetBytes); a.memory.update(share, memoryLevels) && !c.memoryFull {
-			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB that it has for them", 100*share, m.BudgetBytes>>20).On(node))
+		if fraction := float64(m.MembershipsBytes) / float64(m.BudgetBytes); a.memory.update(fraction, memoryLevels) && !c.memoryFull {
+			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB that it has for them", 100*fraction, m.BudgetBytes>>20).On(node))
 		}
 	}
 	if shards, why := a.slowShards(c.shards); shards != nil {
@@ -87,7 +87,7 @@ func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 func (a *alarms) slowShards(shards []shardWrites) (slow []int, why string) {
 	var committing, queueing bool
 	for number, s := range shards {
-		commits := a.commits[number].update(s.commits.ShareAbove(commitSlow), commitLevels)
+		commits := a.commits[number].update(s.commits.FractionAbove(commitSlow), commitLevels)
 		queue := a.queues[number].update(s.queued, queueLevels)
 		if commits || queue {
 			slow, committing, queueing = append(slow, number), committing || commits, queueing || queue

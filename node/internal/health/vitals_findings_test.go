@@ -32,7 +32,7 @@ func TestWhichConditionsAreFindings(t *testing.T) {
 		}
 		return condition{shards: []shardWrites{{}, {commits: d.Tally()}}}
 	}
-	queue := func(share float64) condition { return condition{shards: []shardWrites{{}, {queued: share}}} }
+	queue := func(fraction float64) condition { return condition{shards: []shardWrites{{}, {queued: fraction}}} }
 
 	for _, test := range []struct {
 		name  string

@@ -18,7 +18,7 @@ const windowSamples = 1 + int(10*time.Second/vitalsEvery)
 type shardWrites struct {
 	records int64        // that it has sent to the leader
 	commits metric.Tally // that it has made as the leader
-	queued  float64      // the share of its queue that is taken; over a window, on average
+	queued  float64      // the fraction of its queue that is taken; over a window, on average
 
 	// group has counted the commits: a replica that is opened again starts from zero. A sample must not keep a
 	// replica in memory that has moved away.

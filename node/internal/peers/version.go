@@ -44,8 +44,8 @@ const VersionPlacement = 4
 // VersionPreparedSplits is the first version whose nodes prepare a split while writes go on, and split only for a gain.
 const VersionPreparedSplits = 5
 
-// VersionShares is the first version whose leaders take the share of a forwarded batch.
-const VersionShares = 5
+// VersionPortions is the first version whose leaders take the portion of a forwarded batch.
+const VersionPortions = 5
 
 // VersionPurges is the first version whose nodes purge erased users from their files, and can be made equal to PostgreSQL.
 const VersionPurges = 6

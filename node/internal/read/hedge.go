@@ -20,7 +20,7 @@ const (
 // cheapRequestBytes is the largest request that a replica answers well within hedgeAfter.
 const cheapRequestBytes = 64 << 10
 
-// hedgeBudget bounds the share of the reads that are hedged. The zero value is full.
+// hedgeBudget bounds the fraction of the reads that are hedged. The zero value is full.
 type hedgeBudget struct {
 	owed  atomic.Int64 // reads that have yet to pay for earlier hedges
 	spent atomic.Uint64

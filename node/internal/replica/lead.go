@@ -47,11 +47,11 @@ func (r *Replica) lead(ctx context.Context) {
 func (r *Replica) SettledTerm() uint64 { return r.settled.Load() }
 
 // Submit gives a batch to the proposer, and waits until it is applied: see [write.Proposer.Submit].
-func (r *Replica) Submit(ctx context.Context, b fsm.Batch, share write.Share) (write.Delivery, error) {
+func (r *Replica) Submit(ctx context.Context, b fsm.Batch, portion write.Portion) (write.Delivery, error) {
 	if b.IsReplacement() {
 		failpoint.Reach(failpoint.ReplacementArrived, r.Group.Name())
 	}
-	d, err := r.proposer.Submit(ctx, b, share)
+	d, err := r.proposer.Submit(ctx, b, portion)
 	r.submitted.Add(int64(len(d.Statuses)))
 	if slices.Contains(d.Statuses, fsm.SegmentsFull) {
 		r.refused.segments.Note()

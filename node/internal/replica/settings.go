@@ -24,41 +24,41 @@ func (r *Replica) firstSettings(ctx context.Context) bool {
 
 // shardSettings returns the settings that a document asks of a shard.
 //
-// Each split halves a shard's share of the outbox and of the window, so that splits do not multiply what these take
-// of a disk. But the parent keeps all entries from before the split. So it gets room for them on top of its share,
+// Each split halves a shard's limits for the outbox and for the window, so that splits do not multiply what these take
+// of a disk. But the parent keeps all entries from before the split. So it gets room for them on top of its halved limits,
 // for as long as it has them, and up to the limit that it began with.
-func shardSettings(document *cluster.State, share fsm.OutboxShare) fsm.Settings {
+func shardSettings(document *cluster.State, splits fsm.OutboxShare) fsm.Settings {
 	limit := func(whole uint64, held int64) uint64 {
 		halved := func(times int) uint64 { return (whole + 1<<times - 1) >> times } // rounded up: 0 would end the copy
-		return min(halved(share.Halvings)+uint64(held), halved(share.Halvings-share.OwnHalvings))
+		return min(halved(splits.Halvings)+uint64(held), halved(splits.Halvings-splits.OwnHalvings))
 	}
 	s := document.Settings
 	return fsm.Settings{
 		Revision:       document.Revision,
 		SegmentsMax:    s.SegmentsMax,
-		OutboxBytesMax: limit(s.OutboxBytesMax, share.OwedBytes),
+		OutboxBytesMax: limit(s.OutboxBytesMax, splits.OwedBytes),
 		HistoryPoints:  s.HistoryPoints,
 
-		OutboxWindowBytesMax: limit(s.OutboxWindowBytesMax, share.HeldBytes),
+		OutboxWindowBytesMax: limit(s.OutboxWindowBytesMax, splits.HeldBytes),
 		OutboxWindowSeconds:  s.OutboxWindowSeconds,
 	}
 }
 
 // needsRevision reports whether the limits of a shard that has split must change although the document has not. A
 // machine takes settings once per revision. So room for old entries is not given back as they leave, but after the last.
-func needsRevision(have, want fsm.Settings, share fsm.OutboxShare) bool {
+func needsRevision(have, want fsm.Settings, splits fsm.OutboxShare) bool {
 	isWrong := func(have, want uint64, held int64) bool { return have < want || have > want && held == 0 }
-	return share.Halvings > 0 && have.Revision == want.Revision &&
-		(isWrong(have.OutboxBytesMax, want.OutboxBytesMax, share.OwedBytes) ||
-			isWrong(have.OutboxWindowBytesMax, want.OutboxWindowBytesMax, share.HeldBytes))
+	return splits.Halvings > 0 && have.Revision == want.Revision &&
+		(isWrong(have.OutboxBytesMax, want.OutboxBytesMax, splits.OwedBytes) ||
+			isWrong(have.OutboxWindowBytesMax, want.OutboxWindowBytesMax, splits.HeldBytes))
 }
 
 // replicateSettings proposes the cluster's settings to the shard if its machine has others. It reports
 // whether there is nothing left to propose.
 func (r *Replica) replicateSettings(ctx context.Context) bool {
-	share := r.Machine.OutboxShare()
-	have, want := r.Machine.Stats().Settings, shardSettings(r.Document.Newest(), share)
-	if needsRevision(have, want, share) {
+	splits := r.Machine.OutboxShare()
+	have, want := r.Machine.Stats().Settings, shardSettings(r.Document.Newest(), splits)
+	if needsRevision(have, want, splits) {
 		if err := r.Cluster.Propose(ctx, cluster.NextRevision()); err != nil {
 			r.logger.Debug("the outbox keeps its limits for now", "err", err)
 		}

@@ -25,14 +25,14 @@ func (s *Shard) Leader() (id string, until context.Context) {
 }
 
 // Attempt delivers a batch of this node to the shard's leader once.
-func (s *Shard) Attempt(ctx context.Context, leader string, b fsm.Batch, share write.Share) (write.Delivery, error) {
+func (s *Shard) Attempt(ctx context.Context, leader string, b fsm.Batch, portion write.Portion) (write.Delivery, error) {
 	if r := s.Whole(); r != nil && leader == r.Self {
-		return r.Submit(ctx, b, share)
+		return r.Submit(ctx, b, portion)
 	}
-	if share.Parts > 0 && !s.set.Peers.Has(leader, peers.VersionShares) {
-		share = write.Share{}
+	if portion.Parts > 0 && !s.set.Peers.Has(leader, peers.VersionPortions) {
+		portion = write.Portion{}
 	}
-	return write.Forward(s.Number, leader, b, share, func(payload []byte) ([]byte, error) {
+	return write.Forward(s.Number, leader, b, portion, func(payload []byte) ([]byte, error) {
 		return s.set.Peers.Call(ctx, leader, peers.KindForward, payload)
 	})
 }

@@ -33,12 +33,12 @@ func (tp *Topology) place(ctx context.Context, heard map[string]time.Time) {
 	s := tp.Document.Applied()
 	for id, node := range s.Nodes {
 		holds := slices.ContainsFunc(s.Shards, func(shard cluster.Shard) bool { return shard.IsOn(id) })
-		tp.advanceNode(ctx, node, node.State == cluster.Joining && !spreading && hasItsShare(s, load, id), !holds)
+		tp.advanceNode(ctx, node, node.State == cluster.Joining && !spreading && hasItsReplicas(s, load, id), !holds)
 	}
 }
 
-// hasItsShare reports whether a node has the replicas that it is to get of the present shards.
-func hasItsShare(s *cluster.State, load cluster.Load, id string) bool {
+// hasItsReplicas reports whether a node has the replicas that it is to get of the present shards.
+func hasItsReplicas(s *cluster.State, load cluster.Load, id string) bool {
 	free, up := load.Free[id]
 	if _, splitting := s.Splitting(); !up || splitting || s.Preparing != nil { // then more may come
 		return false

@@ -19,22 +19,22 @@ func threeNodesAnd(state cluster.NodeState, further ...string) *cluster.State {
 	return s
 }
 
-func TestNodesThatJoinTogetherWaitForTheirShares(t *testing.T) {
+func TestNodesThatJoinTogetherWaitForTheirReplicas(t *testing.T) {
 	s := threeNodesAnd(cluster.Joining, "d", "e", "f")
 	load := cluster.Load{Free: map[string]int64{"a": 1, "b": 1, "c": 1, "d": 1, "e": 1}}
 	if !awaitsJoiner(s, load) {
 		t.Error("f does not answer, and is not awaited")
 	}
-	if load.Free["f"] = 1; awaitsJoiner(s, load) || !hasItsShare(s, load, "f") {
+	if load.Free["f"] = 1; awaitsJoiner(s, load) || !hasItsReplicas(s, load, "f") {
 		t.Error("all answer and nothing can move, but f has to wait")
 	}
 	s.Shards = append(s.Shards, cluster.Shard{Voters: []string{"d", "e", "c"}, Arriving: []string{"e"}, Departing: []string{"b"}})
 	for id, want := range map[string]bool{"d": true, "e": false, "f": false} {
-		if got := hasItsShare(s, load, id); got != want {
-			t.Errorf("while the second shard moves to e, %s has its share: %t", id, got)
+		if got := hasItsReplicas(s, load, id); got != want {
+			t.Errorf("while the second shard moves to e, %s has its replicas: %t", id, got)
 		}
 	}
-	if load.Leaderless = map[int]bool{0: true, 1: true}; !hasItsShare(s, load, "f") {
+	if load.Leaderless = map[int]bool{0: true, 1: true}; !hasItsReplicas(s, load, "f") {
 		t.Error("f waits for a move that is stuck")
 	}
 }

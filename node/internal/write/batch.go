@@ -27,7 +27,7 @@ type Delivery struct {
 	Statuses []fsm.Status // by record
 	Ended    []fsm.Ended  // by record; nil if none is an erasure, or the leader does not know
 
-	NextRound uint64 // that the leader's [Gate] waits for; 0 unless the batch had a [Share]
+	NextRound uint64 // that the leader's [Gate] waits for; 0 unless the batch had a [Portion]
 }
 
 // batch is a number of writes that are sent together.
@@ -35,7 +35,7 @@ type batch struct {
 	shard   uint32
 	lane    Lane
 	round   *round
-	share   Share // set before its round leaves
+	portion Portion // set before its round leaves
 	records []byte
 	count   int
 	alone   bool // its record shares the batch with no other

@@ -28,7 +28,7 @@ type attempts func(context.Context, fsm.Batch) (Delivery, error)
 func (attempts) Leader() (string, context.Context)              { return "leader", context.Background() }
 func (attempts) Requeue(context.Context, []fsm.Record) []Ticket { panic("nobody has moved") }
 
-func (f attempts) Attempt(ctx context.Context, _ string, b fsm.Batch, _ Share) (Delivery, error) {
+func (f attempts) Attempt(ctx context.Context, _ string, b fsm.Batch, _ Portion) (Delivery, error) {
 	return f(ctx, b)
 }
 

@@ -15,7 +15,7 @@ import (
 
 // A batch travels to the leader as
 //
-//	shard  uvarint; the bits from 32 up have the parts of its [Share], which nodes before version 5 refuse
+//	shard  uvarint; the bits from 32 up have the parts of its [Portion], which nodes before version 5 refuse
 //	round  uvarint, only if there are any parts
 //	batch  as in an entry, see fsm.AppendBatch
 //
@@ -26,14 +26,14 @@ const (
 	forwardNotApplied  = 3 // retry-after in milliseconds uvarint, then the reason
 	forwardOpen        = 4 // the reason: it may take effect yet
 	forwardOutboxFull  = 5 // nothing
-	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a share
+	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a portion
 	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound; only from version 18 on
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
 // *fault.NotApplied, and does not say "not proposed", leaves open whether the batch takes effect.
-func Forward(shard uint32, leader string, b fsm.Batch, share Share, call func(payload []byte) ([]byte, error)) (Delivery, error) {
-	reply, err := call(appendForward(make([]byte, 0, len(b.Records)+128), shard, b, share))
+func Forward(shard uint32, leader string, b fsm.Batch, portion Portion, call func(payload []byte) ([]byte, error)) (Delivery, error) {
+	reply, err := call(appendForward(make([]byte, 0, len(b.Records)+128), shard, b, portion))
 	switch {
 	case err == nil:
 		return parseOutcome(reply, b.Count)
@@ -46,12 +46,12 @@ func Forward(shard uint32, leader string, b fsm.Batch, share Share, call func(pa
 
 // Submitter takes the batches of a shard that this node may lead: see [Proposer.Submit].
 type Submitter interface {
-	Submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error)
+	Submit(ctx context.Context, b fsm.Batch, portion Portion) (Delivery, error)
 }
 
 // Answer submits a batch that another node has forwarded, and encodes the outcome. An error means that nothing was submitted.
 func Answer[S Submitter](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
-	shard, b, share, err := parseForward(payload)
+	shard, b, portion, err := parseForward(payload)
 	if err != nil {
 		return nil, err
 	}
@@ -59,29 +59,29 @@ func Answer[S Submitter](ctx context.Context, payload []byte, of func(shard uint
 	if err != nil {
 		return nil, err
 	}
-	d, err := to.Submit(ctx, b, share)
+	d, err := to.Submit(ctx, b, portion)
 	return appendOutcome(make([]byte, 0, 24+b.Count), d, err), nil
 }
 
-func appendForward(dst []byte, shard uint32, b fsm.Batch, share Share) []byte {
-	dst = binary.AppendUvarint(dst, uint64(share.Parts)<<32|uint64(shard))
-	if share.Parts > 0 {
-		dst = binary.AppendUvarint(dst, share.Round)
+func appendForward(dst []byte, shard uint32, b fsm.Batch, portion Portion) []byte {
+	dst = binary.AppendUvarint(dst, uint64(portion.Parts)<<32|uint64(shard))
+	if portion.Parts > 0 {
+		dst = binary.AppendUvarint(dst, portion.Round)
 	}
 	return fsm.AppendBatch(dst, b)
 }
 
-func parseForward(payload []byte) (shard uint32, b fsm.Batch, share Share, err error) {
+func parseForward(payload []byte) (shard uint32, b fsm.Batch, portion Portion, err error) {
 	f := wire.Reader{Rest: payload}
 	n := f.Number()
 	if n>>32 > 0 {
-		share = Share{Round: f.Number(), Parts: int(n >> 32)}
+		portion = Portion{Round: f.Number(), Parts: int(n >> 32)}
 	}
-	if f.Damaged || n>>32 > wholeShare {
-		return 0, b, Share{}, errors.New("forwarded batch: no shard number")
+	if f.Damaged || n>>32 > wholePortion {
+		return 0, b, Portion{}, errors.New("forwarded batch: no shard number")
 	}
 	b, err = fsm.CheckBatch(f.Rest)
-	return uint32(n), b, share, err
+	return uint32(n), b, portion, err
 }
 
 func appendOutcome(dst []byte, d Delivery, err error) []byte {

@@ -60,12 +60,12 @@ func TestWhatErasuresHaveEndedTravels(t *testing.T) {
 	}
 }
 
-func TestABatchWithoutAShareTravelsAsBeforeVersion5(t *testing.T) {
+func TestABatchWithoutAPortionTravelsAsBeforeVersion5(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		leader := startModel(t, 1).batchers[0][0].Route.(*modelShard).proposer
 		b := fsm.Batch{Origin: "n1", Epoch: 1, Sequence: 1, Count: 1, Records: fsm.AppendRecord(nil, put("u", "s", nextWeek))}
 		request := fsm.AppendBatch([]byte{3}, b)
-		if got := appendForward(nil, 3, b, Share{}); !bytes.Equal(got, request) {
+		if got := appendForward(nil, 3, b, Portion{}); !bytes.Equal(got, request) {
 			t.Errorf("the request is %x, want %x", got, request)
 		}
 		reply, err := Answer(t.Context(), request, func(uint32) (*Proposer, error) { return leader, nil })
@@ -77,16 +77,16 @@ func TestABatchWithoutAShareTravelsAsBeforeVersion5(t *testing.T) {
 
 func FuzzForward(f *testing.F) {
 	b := fsm.Batch{Origin: "n1", Epoch: 1, Sequence: 2, Count: 1, Records: fsm.AppendRecord(nil, put("u", "s", nextWeek))}
-	f.Add(appendForward(nil, 3, b, Share{}))
-	f.Add(appendForward(nil, 3, b, Share{Round: 300, Parts: wholeShare}))
+	f.Add(appendForward(nil, 3, b, Portion{}))
+	f.Add(appendForward(nil, 3, b, Portion{Round: 300, Parts: wholePortion}))
 	corpus.Add(f)
 	f.Fuzz(func(t *testing.T, data []byte) {
-		shard, b, share, err := parseForward(data)
+		shard, b, portion, err := parseForward(data)
 		if err != nil {
 			return
 		}
-		again, c, shareAgain, err := parseForward(appendForward(nil, shard, b, share))
-		if err != nil || again != shard || shareAgain != share || c.Origin != b.Origin || !bytes.Equal(c.Records, b.Records) || c.Count != b.Count {
+		again, c, portionAgain, err := parseForward(appendForward(nil, shard, b, portion))
+		if err != nil || again != shard || portionAgain != portion || c.Origin != b.Origin || !bytes.Equal(c.Records, b.Records) || c.Count != b.Count {
 			t.Errorf("%+v became %+v, %v", b, c, err)
 		}
 	})

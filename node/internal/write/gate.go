@@ -13,7 +13,7 @@ import (
 //
 // An entry costs the same whatever its size, so each shard should get one entry for a round of all nodes. No shard
 // alone can tell what to wait for: with many shards, a node's round has no batch for some of them. But it has some for
-// each leader, and their shares say when all are there ([Share]). The gate opens when as many whole shares have
+// each leader, and their portions say when all are there ([Portion]). The gate opens when as many whole portions have
 // arrived as lately did, or when its delay is over ([fillDelay]). The nodes are then answered together, so their next
 // rounds leave together too.
 //
@@ -34,25 +34,25 @@ type Gate struct {
 }
 
 // enter adds a batch to its round, and has its proposer woken when that leaves. It returns nil for a batch that has no
-// share, or whose round is over.
-func (g *Gate) enter(proposer wait.Wakeup, share Share, shards int) *round {
-	if share.Parts == 0 {
+// portion, or whose round is over.
+func (g *Gate) enter(proposer wait.Wakeup, portion Portion, shards int) *round {
+	if portion.Parts == 0 {
 		return nil
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	switch {
 	case shards == 1:
-	case share.Round < g.mu.number:
+	case portion.Round < g.mu.number:
 		if g.mu.last != nil { // so the next round waits for its node
-			g.mu.last.unsettled += share.Parts
+			g.mu.last.unsettled += portion.Parts
 		}
 		return g.mu.last
-	case share.Round > g.mu.number:
+	case portion.Round > g.mu.number:
 		if g.mu.hasNext() {
 			g.mu.leave()
 		}
-		g.mu.number = share.Round
+		g.mu.number = portion.Round
 	}
 	if g.mu.next == nil && g.mu.patience > 0 {
 		if time.Since(g.mu.delay.until) > 10*roundMax { // nobody writes steadily any more
@@ -62,7 +62,7 @@ func (g *Gate) enter(proposer wait.Wakeup, share Share, shards int) *round {
 		g.waitFor(g.mu.delay.want, g.mu.patience, shards)
 	}
 	r := g.mu.join(proposer, shards)
-	r.unsettled += share.Parts
+	r.unsettled += portion.Parts
 	g.advance()
 	return r
 }
@@ -75,7 +75,7 @@ func (g *Gate) nextRound() uint64 {
 }
 
 // settled notes the end of a batch, before its node hears of it. r is what enter has returned.
-func (g *Gate) settled(r *round, share Share) {
+func (g *Gate) settled(r *round, portion Portion) {
 	if r == nil {
 		return
 	}
@@ -85,7 +85,7 @@ func (g *Gate) settled(r *round, share Share) {
 		g.mu.last = nil
 		g.startDelay(r)
 	}
-	r.unsettled -= share.Parts
+	r.unsettled -= portion.Parts
 	g.advance()
 }
 
@@ -100,7 +100,7 @@ func (g *Gate) startDelay(last *round) {
 	if g.mu.next != nil {
 		parts += g.mu.next.unsettled
 	}
-	want := (parts + wholeShare - 1) / wholeShare * wholeShare // a node may have arrived in part
+	want := (parts + wholePortion - 1) / wholePortion * wholePortion // a node may have arrived in part
 	latest := min(3*time.Since(last.began), fillDelayLimit)
 	if last.shards > 1 {
 		copy(g.mu.recent[1:], g.mu.recent[:])
@@ -115,11 +115,11 @@ func (g *Gate) startDelay(last *round) {
 // gave up on it would pay for more entries in each round, the more nodes there are.
 const nodesPerDelay = 3
 
-// waitFor starts the delay for the parts of some nodes' shares. The caller holds mu.
+// waitFor starts the delay for the parts of some nodes' portions. The caller holds mu.
 func (g *Gate) waitFor(parts int, latest time.Duration, shards int) {
 	factor := 1
-	if shards > 1 { // with one shard, the shares count batches and not nodes
-		factor = max(1, parts/wholeShare/nodesPerDelay)
+	if shards > 1 { // with one shard, the portions count batches and not nodes
+		factor = max(1, parts/wholePortion/nodesPerDelay)
 	}
 	g.mu.delay.start(parts, latest, factor*shards)
 }

@@ -70,8 +70,8 @@ func (s *modelShard) Leader() (string, context.Context) {
 
 func (s *modelShard) Requeue(context.Context, []fsm.Record) []Ticket { panic("nobody has moved") }
 
-func (s *modelShard) Attempt(ctx context.Context, leader string, b fsm.Batch, share Share) (Delivery, error) {
-	return Forward(uint32(s.number), leader, b, share, func(payload []byte) ([]byte, error) {
+func (s *modelShard) Attempt(ctx context.Context, leader string, b fsm.Batch, portion Portion) (Delivery, error) {
+	return Forward(uint32(s.number), leader, b, portion, func(payload []byte) ([]byte, error) {
 		time.Sleep(rand.N(commitTime / 20)) // so the batches of a round arrive one by one
 		return Answer(ctx, payload, func(uint32) (*Proposer, error) { return s.proposer, nil })
 	})
@@ -226,9 +226,9 @@ func TestAGateWaitsLongerForMoreNodes(t *testing.T) {
 	for nodes, want := range map[int]time.Duration{3: 2 * fillDelayMax, 12: 8 * fillDelayMax, 60: fillDelayLimit} {
 		synctest.Test(t, func(t *testing.T) {
 			var g Gate
-			g.waitFor(nodes*wholeShare, time.Second, 2)
+			g.waitFor(nodes*wholePortion, time.Second, 2)
 			began, proposer := time.Now(), wait.NewWakeup()
-			g.enter(proposer, Share{Parts: wholeShare}, 2)
+			g.enter(proposer, Portion{Parts: wholePortion}, 2)
 			proposer.Await(nil, 0)
 			if waited := time.Since(began); waited != want {
 				t.Errorf("the first of %d nodes has waited for %v, want %v", nodes, waited, want)

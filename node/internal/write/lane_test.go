@@ -34,7 +34,7 @@ func startSteppedLog(t *testing.T) *steppedLog {
 	var running sync.WaitGroup
 	running.Go(func() { p.Run(t.Context()) })
 	t.Cleanup(running.Wait)
-	l.batcher = startBatcher(t, time.Minute, func(ctx context.Context, b fsm.Batch) (Delivery, error) { return p.Submit(ctx, b, Share{}) })
+	l.batcher = startBatcher(t, time.Minute, func(ctx context.Context, b fsm.Batch) (Delivery, error) { return p.Submit(ctx, b, Portion{}) })
 	synctest.Wait()
 	return l
 }

@@ -15,7 +15,7 @@ type round struct {
 	left atomic.Bool // its batches may go on
 
 	waiting   []wait.Wakeup
-	unsettled int // batches in [Rounds], and the parts of their shares in a [Gate]
+	unsettled int // batches in [Rounds], and the parts of their portions in a [Gate]
 	shards    int // of the cluster
 	began     time.Time
 }

@@ -35,7 +35,7 @@ type Proposer struct {
 // proposer is one queue of a [Proposer].
 type proposer struct {
 	ProposerOptions
-	gate *Gate        // nil if it gets only batches without a share, which no gate holds
+	gate *Gate        // nil if it gets only batches without a portion, which no gate holds
 	busy atomic.Int32 // batches that are queued or in flight
 	wake wait.Wakeup
 
@@ -49,11 +49,11 @@ type proposer struct {
 
 // submission is one batch at the leader.
 type submission struct {
-	batch fsm.Batch
-	share Share
-	due   time.Time     // it is not proposed later; zero: at any time
-	round *round        // of the gate; nil if that does not hold it
-	done  chan struct{} // closed when what follows is set
+	batch   fsm.Batch
+	portion Portion
+	due     time.Time     // it is not proposed later; zero: at any time
+	round   *round        // of the gate; nil if that does not hold it
+	done    chan struct{} // closed when what follows is set
 	Delivery
 	err error
 }
@@ -84,26 +84,26 @@ func NewProposer(o ProposerOptions) *Proposer {
 
 // Submit waits until the batch is applied. An error that is not errNotProposed and
 // not *NotApplied leaves open whether it took effect.
-func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
+func (p *Proposer) Submit(ctx context.Context, b fsm.Batch, portion Portion) (Delivery, error) {
 	lane := laneOf(b)
-	if lane == Small && b.Count <= fewWrites && share.Parts == 0 && p.lanes[Bulk].busy.Load() > 0 {
-		return p.ahead.submit(ctx, b, share)
+	if lane == Small && b.Count <= fewWrites && portion.Parts == 0 && p.lanes[Bulk].busy.Load() > 0 {
+		return p.ahead.submit(ctx, b, portion)
 	}
-	return p.lanes[lane].submit(ctx, b, share)
+	return p.lanes[lane].submit(ctx, b, portion)
 }
 
-func (p *proposer) submit(ctx context.Context, b fsm.Batch, share Share) (Delivery, error) {
-	s := &submission{batch: b, share: share, done: make(chan struct{})}
+func (p *proposer) submit(ctx context.Context, b fsm.Batch, portion Portion) (Delivery, error) {
+	s := &submission{batch: b, portion: portion, done: make(chan struct{})}
 	s.due, _ = ctx.Deadline()
 	if err := p.enqueue(s); err != nil {
 		return Delivery{}, err
 	}
 	p.busy.Add(1)
 	defer p.busy.Add(-1)
-	defer p.gate.settled(s.round, s.share)
+	defer p.gate.settled(s.round, s.portion)
 	select {
 	case <-s.done:
-		if share.Parts > 0 {
+		if portion.Parts > 0 {
 			s.NextRound = p.gate.nextRound()
 		}
 		return s.Delivery, s.err
@@ -128,9 +128,9 @@ func (p *proposer) enqueue(s *submission) error {
 	p.mu.bytes += len(s.batch.Records)
 	shards := p.Shards()
 	if shards == 1 && p.gate != nil { // every batch is a whole round, and there is no other gate to keep in step with
-		s.share = Share{Parts: wholeShare}
+		s.portion = Portion{Parts: wholePortion}
 	}
-	s.round = p.gate.enter(p.wake, s.share, shards)
+	s.round = p.gate.enter(p.wake, s.portion, shards)
 	if p.isDue(s) {
 		p.wake.Notify()
 	}

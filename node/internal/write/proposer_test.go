@@ -39,7 +39,7 @@ func TestRepeatIsAnsweredThoughTheOutboxIsFull(t *testing.T) {
 		go p.Run(t.Context())
 		synctest.Wait()
 		submit := func(sequence uint64) (Delivery, error) {
-			return p.Submit(t.Context(), fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))}, Share{})
+			return p.Submit(t.Context(), fsm.Batch{Origin: "n2/0", Epoch: 1, Sequence: sequence, Count: 1, Records: fsm.AppendRecord(nil, put("ann", "s", nextWeek))}, Portion{})
 		}
 		first, err := submit(1)
 		if err != nil || !slices.Equal(first.Statuses, []fsm.Status{fsm.Created}) {

@@ -27,7 +27,7 @@ type Rounds struct {
 	mu struct {
 		sync.Mutex
 		lockstep
-		number  uint64                    // of the next round, see [Share]
+		number  uint64                    // of the next round, see [Portion]
 		peak    int                       // of open, since the last round left
 		batches [cluster.ShardsMax]*batch // the last of each shard in the next round
 		routes  [cluster.ShardsMax]Route  // of the shards that have had a batch
@@ -82,7 +82,7 @@ func (r *Rounds) advance() {
 			return
 		}
 		if shards > 1 {
-			assignShares(r.mu.batches[:], r.leaders(shards), r.mu.number, open)
+			assignPortions(r.mu.batches[:], r.leaders(shards), r.mu.number, open)
 		}
 	}
 	clear(r.mu.batches[:])

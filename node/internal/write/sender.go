@@ -21,7 +21,7 @@ type Route interface {
 	// Leader returns the node that leads, "" if none is known, and a context that ends when that changes.
 	Leader() (id string, until context.Context)
 	// Attempt sends a batch to the leader once. It returns what [Proposer.Submit] or [Forward] does.
-	Attempt(ctx context.Context, leader string, b fsm.Batch, share Share) (Delivery, error)
+	Attempt(ctx context.Context, leader string, b fsm.Batch, portion Portion) (Delivery, error)
 	// Requeue queues records, in order, for the shards that have their users since a split. It returns a ticket for each.
 	Requeue(ctx context.Context, records []fsm.Record) []Ticket
 }
@@ -60,16 +60,16 @@ func (s *sender) run(ctx context.Context, q *Batcher, lane Lane) {
 func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 	s.sequence++
 	sent := fsm.Batch{Origin: s.origin, Epoch: s.epoch, Sequence: s.sequence, Count: b.count, Records: b.records}
-	var share Share // only for the first attempt, which is the one that leaves with the round
+	var portion Portion // only for the first attempt, which is the one that leaves with the round
 	if b.round.left.Load() {
-		share = b.share
+		portion = b.portion
 	}
 	last := errors.New("no leader is known")
 	var open error // of an attempt that may still take effect
 	for delay := retryPause; ctx.Err() == nil && time.Now().Before(b.due); delay = min(2*delay, retryPauseMax) {
 		leader, until := s.route.Leader()
 		if leader != "" {
-			d, err := s.try(ctx, until, b, leader, sent, share)
+			d, err := s.try(ctx, until, b, leader, sent, portion)
 			if err == nil && len(d.Statuses) != b.count {
 				err = fmt.Errorf("%d statuses came back for %d records", len(d.Statuses), b.count)
 			}
@@ -85,7 +85,7 @@ func (s *sender) deliver(ctx context.Context, b *batch) (Delivery, error) {
 				open = err
 			}
 		}
-		share = Share{}
+		portion = Portion{}
 		backOff(ctx, until, delay)
 		if until.Err() != nil {
 			delay = retryPause / 2 // start over: a new leader takes writes a moment after its election
@@ -109,7 +109,7 @@ func whyOpen(err error) string {
 }
 
 // try makes one attempt, which ends when another node leads or the batch is due.
-func (s *sender) try(ctx, until context.Context, b *batch, leader string, sent fsm.Batch, share Share) (Delivery, error) {
+func (s *sender) try(ctx, until context.Context, b *batch, leader string, sent fsm.Batch, portion Portion) (Delivery, error) {
 	if s.timely != nil {
 		if err := s.timely(b.began, time.Now()); err != nil {
 			return Delivery{}, err
@@ -118,7 +118,7 @@ func (s *sender) try(ctx, until context.Context, b *batch, leader string, sent f
 	attempt, cancel := context.WithDeadline(until, b.due)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	return s.route.Attempt(attempt, leader, sent, share)
+	return s.route.Attempt(attempt, leader, sent, portion)
 }
 
 // backOff waits for a moment, for another leader, or for the end.

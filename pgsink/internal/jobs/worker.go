@@ -239,18 +239,18 @@ func (w *worker) writeDifferences(ctx context.Context, number uint64, title, oth
 
 // writePiece divides the members among the writer's connections, and returns how long its turn took.
 func (w *worker) writePiece(ctx context.Context, change batch.Change, piece []diff.Member, fill func(*writer.Flush, []diff.Member)) (took time.Duration, _ error) {
-	shareRows := max(len(piece)/w.o.Writer.Connections()+1, w.o.Node.PieceRows/8) // fewer are not worth a transaction
-	shares := slices.Collect(slices.Chunk(piece, shareRows))
+	flushRows := max(len(piece)/w.o.Writer.Connections()+1, w.o.Node.PieceRows/8) // fewer are not worth a transaction
+	groups := slices.Collect(slices.Chunk(piece, flushRows))
 	err := w.turns.take(func() error {
 		began := time.Now()
-		flushes := make([]*writer.Flush, len(shares))
-		for i := range shares {
-			shares[i] = slices.DeleteFunc(shares[i], func(m diff.Member) bool { return w.isErased(m.ID) })
+		flushes := make([]*writer.Flush, len(groups))
+		for i := range groups {
+			groups[i] = slices.DeleteFunc(groups[i], func(m diff.Member) bool { return w.isErased(m.ID) })
 			flushes[i] = &writer.Flush{Entry: w.job.Entry, Changes: []batch.Change{change}}
-			fill(flushes[i], shares[i])
+			fill(flushes[i], groups[i])
 		}
 		done, err := w.turns.writeJob(ctx, w.job, flushes...)
-		shares, took = shares[done:], time.Since(began)
+		groups, took = groups[done:], time.Since(began)
 		return err
 	})
 	return took, err

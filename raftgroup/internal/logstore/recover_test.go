@@ -140,9 +140,9 @@ func TestTornAppendIsNoDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		before = append(before, make([]byte, max(0, len(after)-len(before)))...)
-		share := random.IntN(101)
+		percent := random.IntN(101)
 		for at := 0; at < len(after); at += 512 {
-			if random.IntN(100) < share {
+			if random.IntN(100) < percent {
 				copy(before[at:min(at+512, len(before))], after[at:])
 			}
 		}

@@ -51,7 +51,7 @@ func (c *Cluster) WaitLed(shards int) (view ClusterView) {
 }
 
 // Converged says what is under way or broken. It returns nil when the nodes are members, agree on where so many
-// shards are, hold equal shares of them and nothing else, and find every shard at full strength.
+// shards are, hold equal numbers of them and nothing else, and find every shard at full strength.
 func Converged(t testing.TB, nodes []*Node, shards int) error {
 	var first []ShardView
 	var held []int

@@ -154,8 +154,8 @@ func (l *Load) Pause() { l.calm.Lock() }
 // Resume lets the clients go on after [Load.Pause].
 func (l *Load) Resume() { l.calm.Unlock() }
 
-// Share returns a fraction of the writes of the whole load.
-func (l *Load) Share(percent int) int64 { return int64(l.options.Writes) * int64(percent) / 100 }
+// Percent returns a percentage of the writes of the whole load.
+func (l *Load) Percent(percent int) int64 { return int64(l.options.Writes) * int64(percent) / 100 }
 
 // Reach waits until n writes are acknowledged.
 func (l *Load) Reach(n int64) {

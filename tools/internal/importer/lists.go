@@ -13,9 +13,9 @@ import (
 )
 
 const (
-	listsMemoryMax = 16 << 20 // bytes of records; the rest is in a temporary file
-	listsMax       = 100_000  // the most that cluster.segments_max allows
-	shareRecords   = 250_000  // whose users [lists.eachShare] holds at once
+	listsMemoryMax   = 16 << 20 // bytes of records; the rest is in a temporary file
+	listsMax         = 100_000  // the most that cluster.segments_max allows
+	partitionRecords = 250_000  // whose users [lists.eachPartition] holds at once
 )
 
 // lists holds the records of an import by segment, until all are read.
@@ -106,7 +106,7 @@ func lasts(f *source.Found, now client.UnixSeconds) bool {
 // members counts the distinct users that the records of a segment leave in it.
 func (l *lists) members(title string) (n uint64, err error) {
 	now := client.At(time.Now())
-	err = l.eachShare(title, func(read reading) error {
+	err = l.eachPartition(title, func(read reading) error {
 		users := map[string]bool{}
 		err := read(func(f *source.Found) error {
 			if f.Remove {
@@ -131,7 +131,7 @@ func (l *lists) readStanding(title string, take func(*source.Found) error) error
 	if !list.removes {
 		return l.read(title, take)
 	}
-	return l.eachShare(title, func(read reading) error {
+	return l.eachPartition(title, func(read reading) error {
 		removals := map[string]int{} // by user: the removals that are yet to come
 		err := read(func(f *source.Found) error {
 			if f.Remove {
@@ -158,17 +158,17 @@ func (l *lists) readStanding(title string, take func(*source.Found) error) error
 // reading calls take with some records, in the order of the source.
 type reading func(take func(*source.Found) error) error
 
-// eachShare divides the records of a segment by their users, so that the users of one part fit into memory.
-func (l *lists) eachShare(title string, visit func(reading) error) error {
-	shares, seed := newLists(), maphash.MakeSeed()
-	defer shares.spool.Close()
-	count := l.byTitle[title].records/shareRecords + 1
+// eachPartition divides the records of a segment by their users, so that the users of one partition fit into memory.
+func (l *lists) eachPartition(title string, visit func(reading) error) error {
+	partitions, seed := newLists(), maphash.MakeSeed()
+	defer partitions.spool.Close()
+	count := l.byTitle[title].records/partitionRecords + 1
 	err := l.read(title, func(f *source.Found) error {
 		f.Segment = strconv.FormatUint(maphash.String(seed, f.ID)%count, 10)
-		return shares.add(f)
+		return partitions.add(f)
 	})
-	for keys := shares.spool.Keys(); len(keys) > 0 && err == nil; keys = keys[1:] {
-		err = visit(func(take func(*source.Found) error) error { return shares.read(keys[0], take) })
+	for keys := partitions.spool.Keys(); len(keys) > 0 && err == nil; keys = keys[1:] {
+		err = visit(func(take func(*source.Found) error) error { return partitions.read(keys[0], take) })
 	}
 	return err
 }

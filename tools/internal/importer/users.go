@@ -15,8 +15,8 @@ import (
 	"headcount/tools/internal/spool"
 )
 
-// userShares is into how many parts a [userSet] is divided. One part is in memory at a time.
-const userShares = 1024
+// userPartitions is into how many partitions a [userSet] is divided. One partition is in memory at a time.
+const userPartitions = 1024
 
 // userSet holds any number of IDs, in a temporary file if they are many.
 type userSet struct {
@@ -32,7 +32,7 @@ func newUserSet() *userSet {
 func (s *userSet) add(id string) error {
 	line := []byte(id + "\n")
 	s.digest.Write(line)
-	return s.spool.Add(strconv.FormatUint(maphash.String(s.seed, id)%userShares, 10), line[:len(id)])
+	return s.spool.Add(strconv.FormatUint(maphash.String(s.seed, id)%userPartitions, 10), line[:len(id)])
 }
 
 // eachBatch calls do with all IDs, each once, in batches that fit into a request. Up to windowMax calls run at once, and
@@ -43,7 +43,7 @@ func (s *userSet) eachBatch(ctx context.Context, do func(ctx context.Context, id
 	start := func(ids []string) { calls.Go(func() error { return do(ctx, ids) }) }
 	var waiting []string
 	for _, key := range s.spool.Keys() {
-		share, err := s.share(key)
+		partition, err := s.partition(key)
 		if err == nil {
 			err = context.Cause(ctx)
 		}
@@ -51,7 +51,7 @@ func (s *userSet) eachBatch(ctx context.Context, do func(ctx context.Context, id
 			_ = calls.Wait() // the first error of a call is the cause of ctx
 			return err
 		}
-		for waiting = append(waiting, share...); len(waiting) >= client.EraseUsersMax; waiting = waiting[client.EraseUsersMax:] {
+		for waiting = append(waiting, partition...); len(waiting) >= client.EraseUsersMax; waiting = waiting[client.EraseUsersMax:] {
 			start(waiting[:client.EraseUsersMax])
 		}
 	}
@@ -61,8 +61,8 @@ func (s *userSet) eachBatch(ctx context.Context, do func(ctx context.Context, id
 	return calls.Wait()
 }
 
-// share returns the distinct IDs of one part.
-func (s *userSet) share(key string) ([]string, error) {
+// partition returns the distinct IDs of one partition.
+func (s *userSet) partition(key string) ([]string, error) {
 	distinct := map[string]bool{}
 	err := s.spool.Read(key, func(id []byte) error {
 		distinct[string(id)] = true

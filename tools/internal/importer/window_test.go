@@ -95,7 +95,7 @@ func TestAWindowEndsAsIfRecordsCameOneByOne(t *testing.T) {
 
 func TestAListCountsItsMembersAsTheClusterWill(t *testing.T) {
 	random, now := rand.New(rand.NewPCG(1, 2)), client.At(time.Now())
-	all, want := randomRecords(random, shareRecords+1, 100_000, func() client.UnixSeconds { return now + client.UnixSeconds(7200*random.IntN(3)-3600) })
+	all, want := randomRecords(random, partitionRecords+1, 100_000, func() client.UnixSeconds { return now + client.UnixSeconds(7200*random.IntN(3)-3600) })
 	maps.DeleteFunc(want, func(_ string, expiry client.UnixSeconds) bool { return expiry < now })
 	l := newLists()
 	defer l.spool.Close()

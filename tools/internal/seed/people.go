@@ -18,14 +18,14 @@ const demoUsers = 40_000
 // demoExample is the number of the user whom the report suggests to look up, and who therefore stays.
 const demoExample = 1
 
-// share is a segment with a percentage of some users.
-type share struct {
+// proportion is a segment with a percentage of some users.
+type proportion struct {
 	title   string
 	percent float64
 }
 
 // demoChoices are groups of segments. Every user is in exactly one of each group.
-var demoChoices = [][]share{
+var demoChoices = [][]proportion{
 	{
 		{"country:germany", 27},
 		{"country:united-kingdom", 19},
@@ -59,48 +59,48 @@ const forever = 0
 // trait is a segment that a user is in by chance.
 type trait struct {
 	title   string
-	days    int     // that a membership lasts after the user's last visit
-	percent float64 // of the users who are in none of given
-	given   []share // of the users who are in an earlier segment; the first that applies counts
+	days    int          // that a membership lasts after the user's last visit
+	percent float64      // of the users who are in none of given
+	given   []proportion // of the users who are in an earlier segment; the first that applies counts
 }
 
 var demoTraits = []trait{
-	{"interest:sports", 30, 27, []share{{"age:18-24", 38}}},
-	{"interest:football", 30, 3, []share{{"interest:sports", 58}}},
-	{"interest:fitness", 30, 7, []share{{"interest:sports", 34}}},
-	{"interest:running", 30, 1.5, []share{{"interest:fitness", 46}, {"interest:sports", 14}}},
-	{"interest:cycling", 30, 3, []share{{"country:netherlands", 36}, {"interest:running", 24}}},
-	{"interest:yoga", 30, 2, []share{{"interest:fitness", 27}}},
-	{"interest:travel", 30, 22, []share{{"age:25-34", 34}}},
-	{"interest:hiking", 30, 2, []share{{"country:austria", 35}, {"interest:travel", 21}}},
-	{"interest:photography", 30, 3, []share{{"interest:hiking", 33}, {"interest:travel", 15}}},
-	{"interest:cooking", 30, 17, []share{{"country:italy", 35}, {"country:france", 29}}},
-	{"interest:wine", 30, 2, []share{{"age:18-24", 1}, {"interest:cooking", 32}}},
-	{"interest:vegan", 30, 1, []share{{"interest:yoga", 26}, {"interest:cooking", 8}}},
-	{"interest:technology", 30, 16, []share{{"device:desktop", 29}}},
-	{"interest:gaming", 30, 4, []share{{"age:18-24", 42}, {"interest:technology", 30}}},
-	{"interest:music", 30, 19, []share{{"age:18-24", 44}}},
-	{"interest:fashion", 30, 12, []share{{"device:iphone", 25}}},
-	{"interest:parenting", 30, 1, []share{{"age:35-49", 27}, {"age:25-34", 16}}},
-	{"interest:gardening", 30, 4, []share{{"age:50-plus", 28}}},
-	{"interest:finance", 30, 6, []share{{"interest:technology", 19}}},
-	{"interest:cars", 30, 8, []share{{"country:germany", 17}}},
+	{"interest:sports", 30, 27, []proportion{{"age:18-24", 38}}},
+	{"interest:football", 30, 3, []proportion{{"interest:sports", 58}}},
+	{"interest:fitness", 30, 7, []proportion{{"interest:sports", 34}}},
+	{"interest:running", 30, 1.5, []proportion{{"interest:fitness", 46}, {"interest:sports", 14}}},
+	{"interest:cycling", 30, 3, []proportion{{"country:netherlands", 36}, {"interest:running", 24}}},
+	{"interest:yoga", 30, 2, []proportion{{"interest:fitness", 27}}},
+	{"interest:travel", 30, 22, []proportion{{"age:25-34", 34}}},
+	{"interest:hiking", 30, 2, []proportion{{"country:austria", 35}, {"interest:travel", 21}}},
+	{"interest:photography", 30, 3, []proportion{{"interest:hiking", 33}, {"interest:travel", 15}}},
+	{"interest:cooking", 30, 17, []proportion{{"country:italy", 35}, {"country:france", 29}}},
+	{"interest:wine", 30, 2, []proportion{{"age:18-24", 1}, {"interest:cooking", 32}}},
+	{"interest:vegan", 30, 1, []proportion{{"interest:yoga", 26}, {"interest:cooking", 8}}},
+	{"interest:technology", 30, 16, []proportion{{"device:desktop", 29}}},
+	{"interest:gaming", 30, 4, []proportion{{"age:18-24", 42}, {"interest:technology", 30}}},
+	{"interest:music", 30, 19, []proportion{{"age:18-24", 44}}},
+	{"interest:fashion", 30, 12, []proportion{{"device:iphone", 25}}},
+	{"interest:parenting", 30, 1, []proportion{{"age:35-49", 27}, {"age:25-34", 16}}},
+	{"interest:gardening", 30, 4, []proportion{{"age:50-plus", 28}}},
+	{"interest:finance", 30, 6, []proportion{{"interest:technology", 19}}},
+	{"interest:cars", 30, 8, []proportion{{"country:germany", 17}}},
 
-	{"intent:running-shoes", 10, 0.4, []share{{"interest:running", 37}, {"interest:fitness", 8}}},
-	{"intent:e-bike", 14, 0.3, []share{{"interest:cycling", 19}}},
-	{"intent:flights", 7, 1.5, []share{{"interest:travel", 26}}},
-	{"intent:hotels", 7, 0.7, []share{{"intent:flights", 61}, {"interest:travel", 7}}},
-	{"intent:laptop", 14, 1, []share{{"interest:gaming", 15}, {"interest:technology", 11}}},
-	{"intent:electric-car", 21, 0.2, []share{{"interest:cars", 13}}},
-	{"intent:mortgage", 21, 0.3, []share{{"interest:parenting", 8}, {"interest:finance", 6}}},
+	{"intent:running-shoes", 10, 0.4, []proportion{{"interest:running", 37}, {"interest:fitness", 8}}},
+	{"intent:e-bike", 14, 0.3, []proportion{{"interest:cycling", 19}}},
+	{"intent:flights", 7, 1.5, []proportion{{"interest:travel", 26}}},
+	{"intent:hotels", 7, 0.7, []proportion{{"intent:flights", 61}, {"interest:travel", 7}}},
+	{"intent:laptop", 14, 1, []proportion{{"interest:gaming", 15}, {"interest:technology", 11}}},
+	{"intent:electric-car", 21, 0.2, []proportion{{"interest:cars", 13}}},
+	{"intent:mortgage", 21, 0.3, []proportion{{"interest:parenting", 8}, {"interest:finance", 6}}},
 
-	{"customer:registered", 90, 24, []share{{"intent:running-shoes", 55}, {"interest:fashion", 41}}},
-	{"customer:buyer", 90, 0, []share{{"customer:registered", 47}}},
-	{"customer:repeat-buyer", 90, 0, []share{{"customer:buyer", 36}}},
-	{"customer:vip", 90, 0, []share{{"customer:repeat-buyer", 12}}},
-	{"customer:abandoned-cart", 5, 1, []share{{"intent:running-shoes", 29}, {"intent:laptop", 24}, {"customer:registered", 8}}},
-	{"consent:newsletter", 90, 2, []share{{"customer:buyer", 62}, {"customer:registered", 31}}},
-	{"consent:opted-out", forever, 7, []share{{"consent:newsletter", 0}, {"country:germany", 13}}},
+	{"customer:registered", 90, 24, []proportion{{"intent:running-shoes", 55}, {"interest:fashion", 41}}},
+	{"customer:buyer", 90, 0, []proportion{{"customer:registered", 47}}},
+	{"customer:repeat-buyer", 90, 0, []proportion{{"customer:buyer", 36}}},
+	{"customer:vip", 90, 0, []proportion{{"customer:repeat-buyer", 12}}},
+	{"customer:abandoned-cart", 5, 1, []proportion{{"intent:running-shoes", 29}, {"intent:laptop", 24}, {"customer:registered", 8}}},
+	{"consent:newsletter", 90, 2, []proportion{{"customer:buyer", 62}, {"customer:registered", 31}}},
+	{"consent:opted-out", forever, 7, []proportion{{"consent:newsletter", 0}, {"country:germany", 13}}},
 }
 
 func demoID(number int) string { return fmt.Sprint("user-", number) }
@@ -119,7 +119,7 @@ func demoMemberships(number int, now time.Time) (held []client.Membership) {
 		}
 		held = append(held, client.Membership{ID: id, Segment: title, Expiry: expiry})
 	}
-	isIn := func(s share) bool {
+	isIn := func(s proportion) bool {
 		return slices.ContainsFunc(held, func(m client.Membership) bool { return m.Segment == s.title })
 	}
 	for _, choices := range demoChoices {
@@ -138,7 +138,7 @@ func demoMemberships(number int, now time.Time) (held []client.Membership) {
 		return held
 	}
 	end := client.At(now.Add(seedLifetimeMin + time.Duration(random.Float64()*random.Float64()*float64(demoVisitMax-seedLifetimeMin))))
-	if !isIn(share{title: "customer:registered"}) {
+	if !isIn(proportion{title: "customer:registered"}) {
 		for i, m := range held {
 			if m.Expiry != client.Never {
 				held[i].Expiry = end
@@ -148,8 +148,8 @@ func demoMemberships(number int, now time.Time) (held []client.Membership) {
 	return append(held, client.Membership{ID: id, Segment: demoWatched, Expiry: end})
 }
 
-// choose returns the segment in whose share a percentile lies.
-func choose(choices []share, percentile float64) string {
+// choose returns the segment in whose range a percentile lies.
+func choose(choices []proportion, percentile float64) string {
 	for _, c := range choices {
 		if percentile -= c.percent; percentile < 0 {
 			return c.title

@@ -189,7 +189,7 @@ func (f *Files) readPart(ctx context.Context, part parts.Part, mark string, take
 func (f *Files) readAs(ctx context.Context, file *File, part parts.Part, mark string, take func(Found) error) error {
 	begin := f.position.Load()
 	if part.IsParquet {
-		return file.readParquet(ctx, part, mark, take, func(share float64) { f.position.Store(begin + int64(share*float64(part.Size))) })
+		return file.readParquet(ctx, part, mark, take, func(fraction float64) { f.position.Store(begin + int64(fraction*float64(part.Size))) })
 	}
 	if part.IsWorkbook {
 		return file.readWorkbook(ctx, part, mark, take)

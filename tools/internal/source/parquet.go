@@ -154,8 +154,8 @@ func (f *File) warnOfTimestamps(table *columnar.File, at layout) {
 	}
 }
 
-// readParquet is [File.Read] for a Parquet file. A mark is a row's number. tell gets the share of the rows that is read.
-func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, take func(Found) error, tell func(share float64)) error {
+// readParquet is [File.Read] for a Parquet file. A mark is a row's number. tell gets the fraction of the rows that is read.
+func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, take func(Found) error, tell func(fraction float64)) error {
 	after, err := parseMark(mark)
 	if err != nil {
 		return err

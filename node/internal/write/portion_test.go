@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestTheSharesForALeaderAddUpToAWhole(t *testing.T) {
+func TestThePortionsForALeaderAddUpToAWhole(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		leaders string // by shard; a capital letter marks one with a batch, and ? a batch without a leader
@@ -17,7 +17,7 @@ func TestTheSharesForALeaderAddUpToAWhole(t *testing.T) {
 		{"some shards have none", "aBcAab", 30, []int{64, 64}},
 		{"a leader of few shards gets too few writes", "ABAAAA", 20, []int{60, 0, 1, 1, 1, 1}},
 		{"a shard has no leader", "A?AB", 30, []int{63, 0, 1, 64}},
-		{"one node leads as many shards as there can be", strings.Repeat("A", wholeShare), 30, slices.Repeat([]int{1}, wholeShare)},
+		{"one node leads as many shards as there can be", strings.Repeat("A", wholePortion), 30, slices.Repeat([]int{1}, wholePortion)},
 	} {
 		batches, leaders := make([]*batch, len(c.leaders)), make([]string, len(c.leaders))
 		for shard, letter := range strings.Split(c.leaders, "") {
@@ -26,15 +26,15 @@ func TestTheSharesForALeaderAddUpToAWhole(t *testing.T) {
 				batches[shard] = new(batch)
 			}
 		}
-		assignShares(batches, leaders, 1, c.writes)
+		assignPortions(batches, leaders, 1, c.writes)
 		var got []int
 		for _, b := range batches {
 			if b != nil {
-				got = append(got, b.share.Parts)
+				got = append(got, b.portion.Parts)
 			}
 		}
 		if !slices.Equal(got, c.want) {
-			t.Errorf("%s: the shares are %v, want %v", c.name, got, c.want)
+			t.Errorf("%s: the portions are %v, want %v", c.name, got, c.want)
 		}
 	}
 }
