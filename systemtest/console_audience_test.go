@@ -191,6 +191,7 @@ func TestConsoleAudience(t *testing.T) {
 
 	// A terminal would take these for keys.
 	b.Follow("#audience?all=%7F%7F%03%C2%9B;id")
+	b.TabTo(".commands summary", "\r")
 	b.Sees(`--audience '"\u007f\u007f\u0003\u009b;id"'`)
 
 	b.Follow("#segments")

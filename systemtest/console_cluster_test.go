@@ -31,7 +31,7 @@ func TestConsoleShowsTheCluster(t *testing.T) {
 	down := c.AwaitFinding(finding.NodeDown, "n3")
 	b.SeesTexts(".findings li:first-child", `^CriticalNode n3: .*What to do: .*node-down · since \w+ \d`)
 	b.Sees(down.Advice)
-	b.SeesTexts(".nodes tbody tr:last-child", `^n3 no answer.*Nothing is known of it`)
+	b.SeesTexts(".nodes tbody tr:last-child", `^n3 no answer.*There are no measurements`)
 	b.SeesTexts(".shards tbody td:nth-child(4)", `^✕ missing\|✕ missing$`)
 	b.Until(`!/Nothing needs attention|headcount dismiss/.test(document.body.innerText)`)
 	b.Look("cluster-dead-node")
@@ -56,6 +56,9 @@ func TestConsoleShowsTheCluster(t *testing.T) {
 	harness.Eventually(t, harness.FindingWithin, "segments being refused", func() error {
 		return harness.WantReply("POST", asked.Base+"/users", string(body), 200, "segments_max", "Content-Type: application/x-ndjson")
 	})
+	b.Sees("segments-full")
+	b.Until(`!document.body.innerText.includes("headcount dismiss")`)
+	b.TabTo(".findings .commands summary", "\r")
 	b.Sees("headcount dismiss segments-full")
 }
 
@@ -65,12 +68,12 @@ func TestConsoleShowsAnOutageOfPostgresAsOneProblem(t *testing.T) {
 	n := harness.StartCluster(t, harness.Settings{PostgresURL: server.Database}).Nodes[0]
 	b := browser.Open(t, n.Base+"/console#cluster")
 	const tile = ".totals > :last-child dd"
-	b.Shows(tile, "current")
+	b.Shows(tile, "up to date")
 
 	server.Stop()
 	load := workload.Start(t, []string{n.Base}, workload.Options{Writers: 1, PerSecond: 50, Steady: true, BucketSeconds: 60, Seed: 1})
 	b.Shows(tile+" .bad", "failing")
-	b.SeesTexts(tile+" small", `^outbox <?[\d.]+% full\|room for about \d`)
+	b.SeesTexts(tile+" small", `^outbox of waiting changes <?[\d.]+% full\|room for about \d`)
 	b.TabTo(".findings summary", "\r")
 	b.Sees("postgres-unchecked")
 	b.Shows(".verdict.warn", "1 finding")
@@ -82,7 +85,7 @@ func TestConsoleShowsAnOutageOfPostgresAsOneProblem(t *testing.T) {
 
 	load.Finish()
 	server.Start()
-	b.Shows(tile, "current")
+	b.Shows(tile, "up to date")
 	b.Sees("Nothing needs attention")
 }
 
@@ -103,8 +106,14 @@ func TestConsoleShowsTheRepliesOfOtherReleases(t *testing.T) {
 	b.SeesTexts(".findings li", `^DireShards 0–2, 5: <img src=x> is wrong\.What to do: <b>act</b>\.new-code · since`)
 	b.SeesTexts(".verdict", "^1 finding$")
 
+	// A lag is explained only while one is shown, and with that number.
+	b.Shows(".lag", "")
+	alter(`s.shards[0].leader = ""; s.shards[0].replicas[0].lag = 7`)
+	b.Shows(".behind", " −7")
+	b.SeesTexts(".lag", "^−7 means that a copy is 7 entries behind")
+
 	alter(`delete s.findings; delete s.nodes[0].vitals`)
 	b.Sees("not known: n1 runs a release without findings")
-	b.SeesTexts(".nodes td", "^It reports no vitals[^|]*$")
+	b.SeesTexts(".nodes td", "^This node reports no measurements[^|]*$")
 	b.SeesTexts(".totals div", `Writes a second–\|`)
 }

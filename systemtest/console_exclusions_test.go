@@ -30,7 +30,7 @@ func TestConsoleAsksBeforeItUsesAnEmptyExclusion(t *testing.T) {
 	b.TabTo("#none", "bounced\r")
 	b.Shows(".chips a", "vip", "consent:opted-out", "bounced")
 	b.TabTo("#members [name=csv]", "\r")
-	b.Sees("No file was saved. This audience excludes bounced, where there are no members.")
+	b.Sees("No file was saved. This audience excludes bounced, which has no members.")
 	b.Look("empty-exclusion")
 	download("confirm", "ann")
 
@@ -44,5 +44,5 @@ func TestConsoleAsksBeforeItUsesAnEmptyExclusion(t *testing.T) {
 	b.Follow("#audiences/nested")
 	b.Sees("missing AND NOT absent")
 	b.TabTo("#members [name=csv]", "\r")
-	b.Sees("This audience excludes missing, where")
+	b.Sees("This audience excludes missing, which")
 }

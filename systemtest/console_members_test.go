@@ -89,7 +89,7 @@ func TestConsoleMembers(t *testing.T) {
 		}
 		half()
 		cut <- struct{}{}
-		b.Sees("No file was saved. The reply broke off.")
+		b.Sees("No file was saved. The connection was lost")
 		half()
 		b.TabTo("#members [name=stop]", "\r")
 		b.Sees("Cancelled. No file was saved.")
@@ -105,7 +105,7 @@ func TestConsoleMembers(t *testing.T) {
 	b.TabTo("#sign-out", "\r")
 	b.TabTo("#token", reader+"\r")
 	b.Shows(".figure strong", "502")
-	b.Sees("needs a token with the role members")
+	b.Sees("Ask your administrator for the role members")
 	b.Shows("#members button, [name=change], [name=delete]")
 
 	b.TabTo("#sign-out", "\r")

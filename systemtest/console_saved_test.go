@@ -72,7 +72,7 @@ func TestConsoleSavesAndReopens(t *testing.T) {
 	awaitHistory(`"changed":true`)
 	b.TabTo("#history-1d", "\r")
 	b.TabTo("#history summary", "\r")
-	b.Sees("expression changed, no members in optuot\t1")
+	b.Sees("definition changed, no members in optuot\t1")
 	b.Until(`!document.querySelector("img, b")`)
 
 	// The builder is offered only if it would count the same users.

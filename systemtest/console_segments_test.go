@@ -110,12 +110,12 @@ func TestConsoleSegment(t *testing.T) {
 	b.Shows(".figure strong", "2,000", "0", "500")
 	b.Until(`document.querySelector("#history canvas").checkVisibility() && !document.querySelector("img")`)
 	b.TabTo("#history summary", "\r")
-	b.Sees("tick\t2,000")
+	b.Sees("recorded\t2,000")
 
 	b.TabTo("#other", "sports\r")
-	b.Sees("500 users in both, 2,500 in either")
+	b.Sees("500 users in both, 2,500 in at least one")
 	b.TabTo("#user-id", "u1600\r")
-	b.Sees("u1600 is in 2 segments, this one included")
+	b.Sees("u1600 is in 2 segments, including this one")
 	b.Look("segment")
 
 	for _, typed := range []string{"sprots", "Sports", "sports ", "port"} {

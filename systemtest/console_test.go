@@ -98,13 +98,13 @@ func TestConsoleWarnsAnalystsOfADeadNode(t *testing.T) {
 	before := b.Value(scans)
 
 	c.Kill(c.Nodes[2])
-	b.Sees("The cluster has 1 critical finding")
+	b.Sees("Headcount has 1 critical problem")
 	if after := b.Value(scans); after != before {
 		t.Errorf("the audience was scanned %s times, and then %s times without being asked to", before, after)
 	}
 	b.Look("audience-dead-node")
 	b.Follow("#segments/sports")
-	b.Sees("If nobody renews")
+	b.Sees("The forecast assumes")
 	b.Look("segment-dead-node")
 	b.Follow("#segments")
 	b.Sees("2 segments")
@@ -138,13 +138,13 @@ func TestBrowsersAndTokens(t *testing.T) {
 	token := strings.TrimSpace(harness.Command(t, "token", "new", "--role", "read", "--prefix", "ads-", "--add-to", file).Stdout)
 	c.Settings.More = fmt.Sprintf("security: {tokens_file: %q}\n", file)
 	c.WriteFile(c.Nodes)
-	b.Sees("needs a token")
+	b.Sees("you need a token")
 	b.Press("#token", "wrong\r")
-	b.Sees("does not know that token")
+	b.Sees("That token was not accepted")
 	b.Look("token")
 	b.Press("#token", token+"\r")
 	b.Shows("tbody a", "ads-1")
 	b.Until(`!/news|Cluster/.test(document.body.innerText)`)
 	b.Press("#sign-out", "\r")
-	b.Sees("needs a token")
+	b.Sees("you need a token")
 }

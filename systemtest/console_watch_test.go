@@ -58,7 +58,7 @@ func TestConsoleWatches(t *testing.T) {
 	signIn("curator")
 	b.TabTo("[name=watch]", "\r")
 	b.Sees("No entries or exits")
-	b.Sees("needs a token with the role members")
+	b.Sees("Ask your administrator for the role members")
 	b.Shows("#events button")
 
 	many := lifetimes{}
@@ -90,7 +90,7 @@ func TestConsoleWatches(t *testing.T) {
 	b.TabTo("[name=period]", "L")
 	b.TabTo("#events [name=examples]", "\r")
 	b.Shows("#events td:not(:last-child)", "=1+1", "left", "expired", "early", "left", "removed")
-	b.Sees("These are all.")
+	b.Sees("There are no other events.")
 	if rows := download("spreadsheet"); len(rows) != 2 || !slices.Contains(rows[0], "early") || !slices.Contains(rows[1], "'=1+1") || !slices.Contains(rows[1], "expired") {
 		t.Errorf("the exits are %q", rows)
 	}

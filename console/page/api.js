@@ -1,18 +1,22 @@
-// The token lasts as long as the tab.
-const key = "headcount-token " + location.pathname;
-export const token = {
-  get: () => sessionStorage.getItem(key) ?? "",
-  set: (/** @type {string} */ value) => sessionStorage.setItem(key, value),
-};
+import { token } from "./token.js";
 
 /** @type {string[] | undefined} The token's, or undefined if the node has not told them. */
 let roles;
 
+/** @type {string | undefined} */
+let tokenName;
+
 /** @param {AbortSignal} signal */
 export async function learnRoles(signal) {
   const told = await get("token", { signal }).catch(() => undefined);
-  if (!signal.aborted) roles = told?.roles;
+  if (!signal.aborted) [roles, tokenName] = [told?.roles, told?.name];
 }
+
+// proxyAddsToken reports whether the node sees a token although the page sends none, as behind a login proxy.
+export const proxyAddsToken = () => !token.get() && !!tokenName;
+
+// usesToken reports whether requests reach the node with a token, the user's or a proxy's.
+export const usesToken = () => !!token.get() || proxyAddsToken();
 
 /** @param {string[]} anyOf may reports whether the token has one of these roles. In doubt it has, and the node decides. */
 export const may = (...anyOf) => roles?.some((role) => anyOf.includes(role)) ?? true;
@@ -22,6 +26,9 @@ export const mayCurate = () => may("write", "curate");
 
 // live keeps a node that is cut off from passing old counts off as new ones.
 export const live = "?max_age=5s";
+
+/** @type {(name: string, value: string | null) => string} parameter continues a query, unless the value is empty. */
+export const parameter = (name, value) => (value ? `&${name}=${encodeURIComponent(value)}` : "");
 
 // scanSeconds is longer than a node allows a read that scans users.
 export const scanSeconds = 40;
@@ -75,7 +82,8 @@ export async function get(path, options) {
  * @param {Options} [options]
  */
 export async function send(path, { seconds = 6, signal, question, method = question && "POST", headers, arrived } = {}) {
-  if (token.get()) headers = { ...headers, Authorization: "Bearer " + token.get() };
+  const sent = token.get();
+  if (sent) headers = { ...headers, Authorization: "Bearer " + sent };
   const [route] = path.split("?");
   if (route.includes("%2F")) headers = { ...headers, "Headcount-Path": "/" + route }; // the node refuses what a proxy has decoded
   const timeout = AbortSignal.timeout(seconds * 1000);
@@ -85,11 +93,15 @@ export async function send(path, { seconds = 6, signal, question, method = quest
     const meter = arrived && new TransformStream({ transform: (part, out) => (arrived(part.length), out.enqueue(part)) });
     body = await (meter ? new Response(reply.body?.pipeThrough(meter)) : reply).blob();
   } catch {
-    throw new Failure(reply ? "The reply broke off" : "The node does not answer", 0);
+    throw new Failure(reply ? "The connection was lost before the whole reply had arrived" : "Headcount does not answer", 0);
   }
   signal?.throwIfAborted();
+  if (reply.status === 401 && sent) token.refuse(sent);
   if (reply.ok) return { body, headers: reply.headers };
-  throw new Failure(explanation(reply.headers.get("Content-Type") ?? "", await body.text()) ?? `A proxy answers with status ${reply.status}`, reply.status);
+  const said = explanation(reply.headers.get("Content-Type") ?? "", await body.text());
+  // A node explains a 503 in an operator's terms.
+  if (said && reply.status === 503) throw new Failure(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503);
+  throw new Failure(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status);
 }
 
 /**

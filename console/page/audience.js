@@ -1,6 +1,6 @@
-import { get, hasStatus, live, mayCurate, scanSeconds, token } from "./api.js";
+import { get, hasStatus, live, mayCurate, scanSeconds } from "./api.js";
 import { titleField } from "./combobox.js";
-import { copyable, countCommand, exportCommand } from "./commands.js";
+import { copyable, countCommand, exportCommand, folded } from "./commands.js";
 import { failed, h, named, segmentLink, show, table, warned } from "./dom.js";
 import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
 import { figure, shareBar } from "./figures.js";
@@ -57,15 +57,17 @@ export function audienceView(state, changed) {
   const curl = copyable("curl", "Count it now, from a shell");
   const exported = copyable("export", "Export its users from PostgreSQL");
   const members = memberList("audience", "audience");
-  const saving = mayCurate() ? saveForm(state.get("name") ?? "", () => expressionOf(audience)) : h("small", {}, "Saving an audience needs a token with the role curate or write.");
+  const saving = mayCurate() ? saveForm(state.get("name") ?? "", () => expressionOf(audience)) : h("small", {}, "You may not save audiences. Ask your administrator for the role curate.");
   const results = h("div", { hidden: "" },
     h("div", { class: "figures" }, now, later,
-      h("div", { class: "toolbar" }, h("label", {}, "Day", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
+      h("div", { class: "toolbar" }, h("label", {}, "Forecast for", day), h("button", { id: "again", onclick: countAgain }, "Count again"))),
     problem, unknown,
     h("div", { class: "columns" },
       h("section", {}, h("h2", {}, "Save"), saving), members.element,
-      h("section", {}, h("h2", {}, "Its users are also in"), ranking),
-      h("section", {}, h("h2", {}, "Share and export"), link.element, curl.element, exported.element, environment())));
+      h("section", {}, h("h2", {}, "These users are also in"), ranking),
+      h("section", {}, h("h2", {}, "Share"), link.element,
+        folded("commands that count and export", "the role read, and for the export also monitor", curl.element, exported.element,
+          h("small", {}, "For the export, set ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), " to the database’s URL.")))));
 
   function chooseDay() {
     audience.day = day.value;
@@ -104,7 +106,7 @@ export function audienceView(state, changed) {
 
       if (end) {
         const { usersCount } = await scan(`audience/count${live}&at=${end}`, q, signal);
-        show(later, figure(onDay, usersCount.toLocaleString(), "at the day’s end, if nobody joins or renews"));
+        show(later, figure(onDay, usersCount.toLocaleString(), "at the end of that day, if nobody is added or renewed"));
       } else show(later, figure(onDay, "–", "choose today or a later day"));
       waiting.delete(later);
 
@@ -138,7 +140,7 @@ export function audienceView(state, changed) {
       const q = expressionOf(audience);
       for (const key of answers.keys()) if (key.slice(key.indexOf(" ") + 1) !== q) answers.delete(key);
       [hint.hidden, results.hidden] = [!!q, !q];
-      show(hint, audience.none.length ? "Add a segment to “all of” or “any of”, to have users to leave out from." : "Add a segment to count the users who match.");
+      show(hint, audience.none.length ? "“In none of” only leaves users out. Add a segment to “In all of” or “In any of” as well." : "Add a segment to count the users who match.");
       show(problem);
       show(unknown);
       link.set(`${location.origin}${location.pathname}#audience?${stateOf(audience)}`);
@@ -188,12 +190,6 @@ function groupEditor(group, titles, update) {
 /** @param {Counted} counted */
 function rankingTable({ usersCount, segments = [] }) {
   if (segments.length === 0) return h("p", { class: "faint" }, usersCount ? "No other segment." : "The audience has no users.");
-  return table("The audience’s other segments", ["Segment", "Share", "Users"],
+  return table("The audience’s other segments", ["Segment", "Share of the audience", "Users"],
     segments.map((s) => [segmentLink(s.title), shareBar(s.usersCount, usersCount), s.usersCount]));
-}
-
-// environment says what the command lines need.
-function environment() {
-  const roles = token.get() ? [" Both commands take a token from ", h("code", {}, "HEADCOUNT_TOKEN"), "; the export needs the roles read and monitor."] : [];
-  return h("small", {}, "The export takes the database’s URL from ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), ".", roles);
 }

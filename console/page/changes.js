@@ -36,7 +36,7 @@ export function watchSections(path, title) {
   function confirm() {
     const cancel = h("button", { name: "cancel", onclick: dismiss }, "Cancel");
     outcome.replaceChildren(h("div", { class: "notice warn" },
-      h("p", {}, "Stop watching, for everybody? Webhooks and other readers get no more events of this segment, and are not told. A later watch starts without the events so far."),
+      h("p", {}, "Stop watching this segment, for everybody? Other systems that follow it will no longer learn who enters and leaves, and they get no notice. If you watch it again later, the record starts empty."),
       h("div", { class: "actions" }, h("button", { name: "write", onclick: () => write("DELETE") }, "Stop watching"), cancel)));
     cancel.focus();
   }
@@ -71,9 +71,9 @@ export function watchSections(path, title) {
       events.drop();
     }
     [toggle.hidden, toggle.name, events.element.hidden] = [!mayCurate(), watched ? "unwatch" : "watch", !watched];
-    show(toggle, watched ? "Unwatch" : "Watch");
+    show(toggle, watched ? "Stop watching…" : "Watch");
     show(numbers, watched ? perDay(await get(`${path}/watch${freshness}`, { seconds: scanSeconds, signal }))
-      : h("small", {}, "This segment is not watched. A watch records who enters and who leaves from then on, and why."));
+      : h("small", {}, "This segment is not watched. Once it is watched, Headcount records who enters it, who leaves it, and why."));
   }
 
   /** @param {string} freshness of the first refresh */
@@ -107,7 +107,7 @@ function perDay({ since, days }) {
   const date = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" });
   const rows = days.map((d) => [date.format(d.at * 1000), bar(d.entered), bar(d.left), signed(d.entered - d.left)]).reverse();
   return [
-    h("small", {}, `Watched since ${instant(since)}. Exits include expiries.`),
-    rows.length ? table(name, ["Day (UTC)", "Entered", "Left", "Net"], rows) : h("p", {}, "No entries or exits are recorded."),
+    h("small", {}, `Watched since ${instant(since)}. “Left” includes users whose membership expired.`),
+    rows.length ? table(name, ["Day (UTC)", "Entered", "Left", "Change"], rows) : h("p", {}, "No entries or exits are recorded."),
   ];
 }

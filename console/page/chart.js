@@ -1,4 +1,4 @@
-import { h, instant, show } from "./dom.js";
+import { counted, h, instant, show } from "./dom.js";
 
 /** @typedef {{at: number, usersCount: number, countedAt?: number}} Point */
 /** @typedef {{at: number, usersCount: number | null, changed?: boolean}} Plotted A null breaks the line, and a change is marked. */
@@ -42,8 +42,8 @@ export function newChart(name, forecast) {
   /** @type {Plotted[]} */
   let drawn = [];
 
-  const hint = "Drag to zoom, or use the keys + − ← → 0.";
-  const canvas = h("div", { class: "chart", tabindex: 0, role: "application", "aria-label": `${name}. ${hint} The table below has the numbers.`, onkeydown });
+  const hint = "Drag across the chart to zoom in.";
+  const canvas = h("div", { class: "chart", tabindex: 0, role: "application", "aria-label": `${name}. The keys + and − zoom, the arrow keys move, and 0 resets. The table below has the numbers.`, onkeydown });
   const caption = h("small", { role: "status" }, hint);
   const reading = h("small", { class: "reading", "aria-hidden": "true" });
   const button = (/** @type {string} */ label, /** @type {string} */ text, /** @type {() => void} */ onclick) => h("button", { "aria-label": label, onclick }, text);
@@ -88,7 +88,7 @@ export function newChart(name, forecast) {
         plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
       }],
       setCursor: [({ cursor: { idx }, data: [times, counts] }) => {
-        show(reading, idx == null ? [] : [h("strong", {}, counts[idx]?.toLocaleString() ?? "Not counted"), " on " + instant(times[idx]), drawn[idx]?.changed ? ", changed" : ""]);
+        show(reading, idx == null ? [] : [h("strong", {}, counts[idx] == null ? "Not counted" : counted(counts[idx], "user")), " on " + instant(times[idx]), drawn[idx]?.changed ? ", definition changed" : ""]);
       }],
     },
   }, [[], []], canvas);

@@ -38,7 +38,7 @@ function item(f, consequences) {
     h("div", {},
       h("p", {}, h("strong", {}, capital(concerns), ": "), f.message, "."),
       h("p", {}, h("span", { class: "faint" }, "What to do: "), f.advice, "."),
-      f.dismissible ? h("p", {}, h("span", { class: "faint" }, "To dismiss it: "), h("code", { class: "command" }, `headcount dismiss ${f.code}`)) : [],
+      f.dismissible ? h("details", { class: "commands" }, h("summary", {}, "The command that dismisses this finding"), h("code", { class: "command" }, `headcount dismiss ${f.code}`)) : [],
       h("p", { class: "note" }, h("code", {}, f.code), ` · since ${instant(f.since)}`),
       consequences.length ? h("details", {}, h("summary", {}, counted(consequences.length, "consequence")),
         consequences.map((c) => h("p", {}, capital(c.message), ". ", h("code", { class: "note" }, c.code)))) : []));

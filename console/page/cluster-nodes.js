@@ -9,8 +9,8 @@ import { counted, h, svg } from "./dom.js";
  * @property {(vitals: Cluster.Vitals, id: string) => import("./dom.js").Children} cell
  */
 
-const explanation = "Writes are those that clients send to the node; latency and lag are those of the shards that it leads. " +
-  "The lines cover up to five minutes, on one scale for all nodes.";
+const explanation = "A node’s writes are the ones that clients send to it. Its latency and lag are measured on the shards that it leads. " +
+  "99% of commits are faster than the p99. The charts cover up to five minutes, with the same scale for all nodes.";
 
 const note = (/** @type {string} */ text) => h("div", { class: "note" }, text);
 
@@ -34,13 +34,13 @@ function identity(n) {
   return h("th", { scope: "row" },
     h("div", {}, h("strong", {}, n.id), " ", h("span", { class: `health ${colour}` }, states.join(", "))),
     note(n.zone ? `${n.http} · ${n.zone}` : n.http),
-    note(n.release ?? ""));
+    note(n.release ? "release " + n.release : ""));
 }
 
 /** @type {(n: Cluster.Node, columns: Column[]) => HTMLElement[]} */
 function vitalCells({ id, alive, vitals }, columns) {
   if (vitals) return columns.map((c) => h("td", { "data-title": c.title }, c.cell(vitals, id)));
-  const why = alive ? "It reports no vitals: it is starting, is stalled, or runs an older release." : "Nothing is known of it until it answers.";
+  const why = alive ? "This node reports no measurements: it is starting, is stalled, or runs an older release." : "There are no measurements until this node answers.";
   return [h("td", { colspan: columns.length, class: "faint" }, why)];
 }
 

@@ -30,17 +30,31 @@ export function shardGrid({ nodes, shards, copy, findings = [] }) {
     copy ? h("th", { class: "number" }, "PostgreSQL lag") : []);
   const rows = shards.map((s, i) => h("tr", {},
     h("th", { scope: "row" }, `${s.shard}`),
-    nodes.map((n, j) => h("td", { class: isLate(s, n.id) ? "node late" : "node" }, replica(kinds[i][j], s.replicas.find((r) => r.node === n.id)?.lag))),
-    h("td", {}, state(s, kinds[i].flat())),
-    h("td", { class: "number" }, membershipsOf(s)?.toLocaleString() ?? unknown()),
-    copy ? h("td", { class: "number" }, outbox(s)) : []));
+    nodes.map((n, j) => h("td", { class: isLate(s, n.id) ? "node late" : "node", "data-title": n.id }, replica(kinds[i][j], s.replicas.find((r) => r.node === n.id)?.lag))),
+    h("td", { "data-title": "State" }, state(s, kinds[i].flat())),
+    h("td", { class: "number", "data-title": "Memberships" }, membershipsOf(s)?.toLocaleString() ?? unknown()),
+    copy ? h("td", { class: "number", "data-title": "PostgreSQL lag" }, outbox(s)) : []));
   const legend = /** @type {Kind[]} */ (Object.keys(signs)).filter((kind) => present.has(kind));
   return h("div", {},
     h("p", { class: "legend note" }, legend.map((kind) => h("span", {}, h("span", { class: `replica ${kind}` }, sign(kind)), " ", kind))),
     h("div", { class: nodes.length > 7 ? "shards crowded" : "shards", role: "region", "aria-label": "Shards by nodes", tabindex: 0 },
       h("table", {}, h("thead", {}, head), h("tbody", {}, rows))),
-    h("p", { class: "note" }, "−12 means 12 log entries behind. Under load, replicas seem a little behind because their reports differ in age."));
+    h("p", { class: "note" }, "Each shard holds a part of the users. Its leader takes the writes, and its followers keep copies."),
+    h("p", { class: "note lag" }, aboutLag(shards)));
 }
+
+/**
+ * aboutLag explains the negative numbers in the grid with the first of them, and says nothing if there is none.
+ * @param {Cluster.Shard[]} shards
+ */
+function aboutLag(shards) {
+  const lag = shards.flatMap((s) => s.replicas.filter((r) => r.node !== s.leader)).find((r) => r.lag > 0)?.lag;
+  if (!lag) return [];
+  return `−${brief.format(lag)} means that a copy is ${entriesBehind(lag)} in the shard’s log. ` +
+    "Small numbers are normal while writes arrive, because the nodes report at different moments.";
+}
+
+const entriesBehind = (/** @type {number} */ lag) => `${lag.toLocaleString()} ${lag === 1 ? "entry" : "entries"} behind`;
 
 /**
  * kindsOf says what a node has of a shard: nothing, one kind, or a leader and its move. It starts from where the
@@ -64,7 +78,7 @@ const sign = (/** @type {Kind} */ kind) => h("span", { "aria-hidden": "true" }, 
 /** @type {(kinds: Kind[], lag: number | undefined) => import("./dom.js").Children} */
 function replica(kinds, lag) {
   if (!kinds.length) return [];
-  const behind = lag && kinds[0] !== "leader" ? `${lag.toLocaleString()} ${lag === 1 ? "entry" : "entries"} behind` : "";
+  const behind = lag && kinds[0] !== "leader" ? entriesBehind(lag) : "";
   return h("span", { class: `replica ${kinds[0]}`, title: [...kinds, behind].filter(Boolean).join(", ") },
     kinds.map(sign),
     h("span", { class: "word" }, " ", kinds[0]),
@@ -77,7 +91,7 @@ function state(s, kinds) {
   const faults = [s.leader ? "" : "no leader", missing ? `${missing} missing` : ""].filter(Boolean);
   const changes = [s.new ? "new" : "", s.splitting ? "splitting" : "", s.arriving || s.departing ? "moving" : ""].filter(Boolean);
   if (faults.length) return h("span", { class: "bad" }, [...faults, ...changes].join(", "));
-  return changes.length ? h("span", { class: "info" }, changes.join(", ")) : h("span", { class: "faint" }, "in place");
+  return changes.length ? h("span", { class: "info" }, changes.join(", ")) : h("span", { class: "faint" }, "all copies in place");
 }
 
 /** @param {Cluster.Shard} s */

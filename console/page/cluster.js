@@ -61,10 +61,10 @@ function describe(status) {
     h("h2", {}, "Details"),
     facts("particulars", {
       "Cluster": cluster.name,
-      "Led by": cluster.leader || "nobody",
-      "As seen by": answeredBy,
-      "Last tick": instant(tick.last),
-      "Next tick": instant(tick.next),
+      "Leader of the cluster": cluster.leader || "nobody",
+      "Node that gave this status": answeredBy,
+      "Counts last recorded (tick)": instant(tick.last),
+      "Counts next recorded": instant(tick.next),
       "Last scheduled backup": instant(Math.max(...nodes.map((n) => n.backup?.at ?? 0))),
     }),
   ];
@@ -96,10 +96,10 @@ function totals({ nodes, shards, copy }) {
 
 /** @type {(copy: NonNullable<Cluster.Status["copy"]>, failing: boolean) => HTMLElement[]} */
 function copyState({ state, catchUpSeconds, outboxUsed = 0, outboxFullSeconds }, failing) {
-  if (state === "current" && !failing) return [h("span", {}, state)];
+  if (state === "current" && !failing) return [h("span", {}, "up to date")];
   const remarks = [
-    catchUpSeconds && `about ${duration(catchUpSeconds)} to go`,
-    outboxUsed && `outbox ${percent(Math.min(outboxUsed, 1), 1)} full`,
+    catchUpSeconds && `about ${duration(catchUpSeconds)} to catch up`,
+    outboxUsed && `outbox of waiting changes ${percent(Math.min(outboxUsed, 1), 1)} full`,
     outboxFullSeconds && `room for about ${duration(outboxFullSeconds)}`,
   ];
   return [h("span", { class: failing || outboxUsed >= 1 ? "bad" : "warn" }, failing ? "failing" : state.replaceAll("-", " ")), ...remarks.flatMap((text) => (text ? [h("small", {}, text)] : []))];

@@ -1,5 +1,5 @@
-import { h, show } from "./dom.js";
-import { isName, titlesWith } from "./names.js";
+import { counted, h, show } from "./dom.js";
+import { completions, isName } from "./names.js";
 import { pause, typingMs } from "./pause.js";
 
 const optionsMax = 8;
@@ -23,7 +23,7 @@ export function titleField({ id, label, action, offers, take }) {
 
   const input = h("input", {
     id, role: "combobox", "aria-autocomplete": "list", "aria-controls": id + "-options", "aria-expanded": "false",
-    placeholder: "Type a title", required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false",
+    placeholder: "Find a segment", required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false",
     oninput: suggest, onclick: suggest, onblur: close, onkeydown,
   });
   const list = h("ul", { id: id + "-options", role: "listbox", "aria-label": "Titles", tabindex: -1, hidden: "", onmousedown: (e) => e.preventDefault(), onclick });
@@ -31,7 +31,7 @@ export function titleField({ id, label, action, offers, take }) {
 
   function draw() {
     show(list, options.map((s, i) => h("li", { id: `${id}-${i}`, role: "option", "aria-selected": `${i === active}` },
-      h("span", { class: "name" }, s.title), h("span", { class: "faint" }, s.usersCount.toLocaleString()))));
+      h("span", { class: "name" }, s.title), h("span", { class: "faint" }, counted(s.usersCount, "user")))));
     list.hidden = options.length === 0;
     input.ariaExpanded = `${!list.hidden}`;
     if (active < 0) input.removeAttribute("aria-activedescendant");
@@ -46,12 +46,12 @@ export function titleField({ id, label, action, offers, take }) {
     [active, list.ariaBusy] = [-1, "true"];
     draw();
     await pause(typingMs);
-    const found = await titlesWith(input.value, 4 * optionsMax, signal).catch(() => null); // the title can still be typed
+    const found = await completions(input.value, 4 * optionsMax, signal).catch(() => null); // the title can still be typed
     if (signal.aborted) return;
     const reached = options[active]?.title;
-    options = (found ?? []).filter((s) => offers(s.title)).slice(0, optionsMax);
+    options = (found?.segments ?? []).filter((s) => offers(s.title)).slice(0, optionsMax);
     [active, list.ariaBusy] = [options.findIndex((s) => s.title === reached), null];
-    show(announcement, found?.length === 0 ? "No title matches." : []);
+    show(announcement, found?.segments.length === 0 ? "No title matches." : []);
     draw();
   }
 
@@ -76,14 +76,15 @@ export function titleField({ id, label, action, offers, take }) {
   }
 
   /**
-   * complete takes the only title on offer that contains a text, or else the text. It asks again, because the list may be that of an earlier text.
+   * complete takes the only title on offer that matches a text, or else the text. A segment whose title is the text always counts as
+   * on offer, so no other is taken in its place. It asks again, because the list may be that of an earlier text.
    * @param {string} typed
    */
   async function complete(typed) {
     clear();
-    const found = await titlesWith(typed, 4 * optionsMax, new AbortController().signal).catch(() => []);
-    const offered = found.filter((s) => s.title === typed || offers(s.title));
-    take(offered.length === 1 ? offered[0].title : typed);
+    const found = await completions(typed, 4 * optionsMax, new AbortController().signal).catch(() => ({ segments: [], all: false }));
+    const offered = found.segments.filter((s) => s.title === typed || offers(s.title));
+    take(found.all && offered.length === 1 ? offered[0].title : typed);
   }
 
   /** @param {MouseEvent} event */
@@ -96,7 +97,7 @@ export function titleField({ id, label, action, offers, take }) {
   function onsubmit(event) {
     event.preventDefault();
     if (isName(input.value)) return choose(input.value);
-    input.setCustomValidity("A title has at most 128 bytes, and no tabs or other control characters.");
+    input.setCustomValidity("This title is too long, or contains a tab or another control character. The limit is 128 bytes, about 128 plain letters.");
     input.reportValidity();
   }
 

@@ -1,5 +1,5 @@
 // Lines to paste into a POSIX shell. They take the token from the environment, as the program does, and never show it.
-import { nodeURL, token } from "./api.js";
+import { nodeURL, proxyAddsToken, usesToken } from "./api.js";
 import { h, show } from "./dom.js";
 
 // A node accepts 8 KiB for the URL and the headers together.
@@ -9,7 +9,7 @@ const queryBytesMax = 4096;
 const quoted = (word) => (/^[\w.:/-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
 
 /** @type {(path: string, options: string) => string} */
-const curl = (path, options) => `curl ${quoted(nodeURL + path)}${token.get() && ' -H "Authorization: Bearer $HEADCOUNT_TOKEN"'} ${options}`;
+const curl = (path, options) => `curl ${quoted(nodeURL + path)}${usesToken() ? ' -H "Authorization: Bearer $HEADCOUNT_TOKEN"' : ""} ${options}`;
 
 /**
  * @param {string} q
@@ -34,8 +34,17 @@ export function followCommand(name) {
   return `headcount watch --url ${url} -- ${segment} && headcount saved sync --url ${url} --to ${segment} --every 5m --require-exclusions -- ${quoted(name)}`;
 }
 
-/** @param {string} roles that a command needs */
-export const tokenNote = (roles) => (token.get() ? h("small", {}, "This takes a token from ", h("code", {}, "HEADCOUNT_TOKEN"), `, which needs ${roles}.`) : "");
+/**
+ * folded hides shell commands until somebody asks for them.
+ * @param {string} purpose
+ * @param {string} roles that the commands need, such as "the role write"
+ * @param {import("./dom.js").Children[]} content
+ */
+export function folded(purpose, roles, ...content) {
+  const tokenNote = usesToken() ? h("small", {}, "Set ", h("code", {}, "HEADCOUNT_TOKEN"), ` to a token with ${roles}.`) : [];
+  const proxyNote = proxyAddsToken() ? h("small", {}, "Replace the address with that of a node, because commands cannot sign in to the login proxy.") : [];
+  return h("details", { class: "commands" }, h("summary", {}, "For developers: " + purpose), ...content, tokenNote, proxyNote);
+}
 
 export const seedCommand = () => `make seed URL=${quoted(nodeURL)} ARGS=--demo`;
 

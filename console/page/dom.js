@@ -88,7 +88,7 @@ export function question(label, action, attributes, answer) {
   async function onsubmit(event) {
     event.preventDefault();
     const mine = ++asked;
-    show(result, "Asking…");
+    show(result, "Looking up…");
     const reply = await answer(input.value).catch(failed);
     if (mine === asked) show(result, reply);
   }
@@ -122,6 +122,22 @@ export function saveFile(name, content) {
 
 /** @type {(n: number, noun: string) => string} */
 export const counted = (n, noun) => `${n.toLocaleString()} ${noun}${n === 1 ? "" : "s"}`;
+
+/**
+ * changeSince labels the change since the counts were last recorded, as in "Change since 4 January". It adds the time
+ * of day unless the recordings are known to be a day or more apart.
+ * @param {number[]} times of the recordings in seconds since 1970, oldest first
+ */
+export function changeSince(times) {
+  if (times.length === 0) return "Change";
+  const last = times[times.length - 1];
+  const gap = times.length > 1 ? last - times[times.length - 2] : undefined;
+  const shortestDay = 23 * 3600; // when the clocks go forward
+  const date = new Date(last * 1000);
+  const day = date.toLocaleDateString([], { day: "numeric", month: "long", year: date.getFullYear() === new Date().getFullYear() ? undefined : "numeric" });
+  if (gap && gap >= shortestDay) return `Change since ${day}`;
+  return `Change since ${day}, ${date.toLocaleTimeString([], { timeStyle: gap && gap < 60 ? "medium" : "short" })}`;
+}
 
 /** @param {number | undefined} seconds since 1970 */
 export const instant = (seconds) => (seconds ? new Date(seconds * 1000).toLocaleString([], { dateStyle: "medium", timeStyle: "long" }) : "never");

@@ -15,7 +15,7 @@ const select = (name, choices) => h("select", { name }, Object.entries(choices).
  */
 export function eventList(title) {
   const kind = select("kind", { "All": "", "Entered": "entered", "Left": "left" });
-  const period = select("period", { "All that are kept": "", "Last hour": 3600, "Last 24 hours": 86400 });
+  const period = select("period", { "Any time": "", "Last hour": 3600, "Last 24 hours": 86400 });
 
   function path() {
     const query = new URLSearchParams({ segment: title });
@@ -39,7 +39,7 @@ export function eventList(title) {
     }
     if (changes.length === 0) return h("p", {}, "There are no such events.");
     const rows = changes.map((c) => [named(c.ID), c.change, c.reason ?? "", instant(c.time)]);
-    return [table("Latest events", ["User", "Event", "Why", "When"], rows), h("p", { class: "faint" }, more ? `These are the latest ${latest}.` : "These are all.")];
+    return [table("Latest events", ["User", "Event", "Why", "When"], rows), h("p", { class: "faint" }, more ? `These are the latest ${latest}.` : "There are no other events.")];
   }
 
   const list = listing({

@@ -26,5 +26,5 @@ export async function emptyExclusions(q, signal) {
  */
 export const confirmation = (titles, lead, action, goOn) => h("div", { class: "notice warn" },
   h("p", {}, lead, " This audience excludes ", titles.flatMap((title, i) => (i ? [" and ", named(title)] : [named(title)])),
-    ", where there are no members. If a title is misspelled, the audience has people who have opted out."),
+    `, which ${titles.length > 1 ? "have" : "has"} no members. Check the spelling: with a wrong title, the people whom you meant to leave out are still in the audience.`),
   h("p", {}, h("button", { type: "button", name: "confirm", onclick: goOn }, action)));

@@ -18,7 +18,7 @@ export async function watchHealth(element, signal) {
     if (status) {
       const critical = status.findings?.filter((f) => f.severity === "critical").length;
       const link = h("a", { href: "#cluster" }, "See what is wrong");
-      show(element, critical ? [`The cluster has ${counted(critical, "critical finding")}. `, link] : []);
+      show(element, critical ? [`Headcount has ${counted(critical, "critical problem")}. Tell your administrator. `, link] : []);
     }
     await pause(watchMs);
   }

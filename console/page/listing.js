@@ -1,5 +1,5 @@
 // Lists of user IDs. Each reads PostgreSQL and is in the audit log, so only a button asks for one.
-import { may, send, token } from "./api.js";
+import { may, send, usesToken } from "./api.js";
 import { failed, h, named, saveFile, show } from "./dom.js";
 import { confirmation, emptyExclusions } from "./exclusions.js";
 
@@ -39,7 +39,7 @@ export function listing({ noun, label, some, name, path, question, expression, r
   async function run(lack, list) {
     if (asking) return;
     const { signal } = (asking = new AbortController());
-    show(progress, "Asking…");
+    show(progress, "Loading…");
     if (doubt.contains(document.activeElement)) buttons[0].focus();
     show(doubt);
     show(result);
@@ -80,8 +80,9 @@ export function listing({ noun, label, some, name, path, question, expression, r
 
   return {
     elements: may("members")
-      ? [h("small", {}, "User IDs are personal data: each listing is recorded in the audit log."), h("div", { class: "actions" }, buttons), waiting, doubt, result]
-      : [h("small", {}, `User IDs are personal data: listing ${noun} needs `, token.get() ? "a token with the role members." : "tokens and the role members, or the setting http.member_lists.")],
+      ? [h("small", {}, "User IDs are personal data. Showing or downloading them is recorded."), h("div", { class: "actions" }, buttons), waiting, doubt, result]
+      : [h("small", {}, `You may not list ${noun}, because user IDs are personal data. `,
+        usesToken() ? "Ask your administrator for the role members." : "Your administrator can allow it with the setting http.member_lists, or with tokens.")],
     /** drop cancels a listing, and removes what was listed. */
     drop() {
       asking?.abort();

@@ -1,15 +1,17 @@
 // The URL's fragment names a view and holds its state, as in #segments/sports or #audience?all=sports. A link to
 // the page therefore shows the same to somebody else, and nothing of it is sent to a server.
-import { get, learnRoles, token } from "./api.js";
+import { get, learnRoles, usesToken } from "./api.js";
 import { audienceView } from "./audience.js";
 import { clusterView } from "./cluster.js";
-import { failed, h, question, sentence, show } from "./dom.js";
+import { failed, h, sentence, show } from "./dom.js";
 import { watchHealth } from "./health.js";
 import { pause } from "./pause.js";
 import { savedListView } from "./saved-list.js";
 import { savedView } from "./saved-page.js";
 import { segmentView } from "./segment.js";
 import { segmentsView } from "./segments.js";
+import { signInView } from "./sign-in.js";
+import { token } from "./token.js";
 import { userView } from "./user.js";
 
 /**
@@ -98,29 +100,27 @@ function decoded(text) {
 function askForToken() {
   session.abort();
   for (const a of links) a.hidden = true;
-  const field = { id: "token", type: "password", pattern: "[ -~]+" };
-  const form = question("Token", "Sign in", field, async (value) => {
-    token.set(value.trim());
-    await start();
-    return [];
-  });
-  const why = token.get() ? "This node does not know that token." : "This cluster needs a token.";
-  const roles = "Segments, audiences and users require the role read. Saving an audience or watching a segment also requires curate or write, and listing users members. The cluster requires the role monitor or operate.";
-  open({ title: "Sign in", content: [h("p", {}, why), form, h("p", { class: "faint" }, roles)] });
+  signOut.hidden = true;
+  open(signInView(start));
 }
 
-// start finds out what the token may see. Only a token that cannot read waits for the cluster's status, which is slow
-// while a node is down.
-async function start() {
+/**
+ * start finds out what the token may see. Only a token that cannot read waits for the cluster's status, which is slow
+ * while a node is down.
+ * @param {boolean} [stay] whether to remember the token for other tabs, unless the node refuses it
+ */
+async function start(stay = false) {
   session.abort();
+  refreshing.abort(); // a late 401 for the previous token must not end this session
   const { signal } = (session = new AbortController());
   const status = (/** @type {string} */ path) => get(path, { signal }).then(() => 200, (e) => e.status);
   const [reading] = await Promise.all([status("segments/count?limit=1"), learnRoles(signal)]);
   if (signal.aborted) return;
   signOut.hidden = !token.get();
   if (reading === 401) return askForToken();
-  const refused = (/** @type {number} */ status) => status === 403 && !!token.get();
-  for (const a of links) a.hidden = a.hash === "#cluster" ? !!token.get() : refused(reading);
+  if (stay && token.get()) token.remember();
+  const refused = (/** @type {number} */ status) => status === 403 && usesToken();
+  for (const a of links) a.hidden = a.hash === "#cluster" ? usesToken() : refused(reading);
   if (!refused(reading)) route();
   const monitoring = await status("cluster");
   if (signal.aborted) return;
@@ -130,8 +130,9 @@ async function start() {
 }
 
 signOut.onclick = () => {
-  token.set("");
+  token.signOut();
   start();
 };
+token.onChangeElsewhere(start);
 addEventListener("hashchange", () => session.signal.aborted || route());
 start();

@@ -18,7 +18,7 @@ export function memberList(path, name) {
     /** @type {{users: {ID: string}[], next: string | null, warning?: string}} */
     const { users, next, warning } = JSON.parse(await body.text());
     options.signal?.throwIfAborted();
-    const which = next ? "These are the first by ID." : users.length ? "These are all." : "There are no members.";
+    const which = next ? "These are the first ten in the order of their IDs, not a random sample." : users.length ? "There are no other members." : "There are no members.";
     return [h("ul", { class: "examples", "aria-label": "Members" }, users.map((u) => h("li", {}, named(u.ID)))), h("p", { class: "faint" }, which), ...doubts(headers, warning)];
   }
 
@@ -47,7 +47,7 @@ export function memberList(path, name) {
 /** @type {(headers: Headers, warning?: string) => HTMLElement[]} */
 function doubts(headers, warning) {
   const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
-  const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may lack members: PostgreSQL, where it comes from, differs from the cluster in its segments")
-    : seconds ? [h("p", { class: "faint" }, `The list comes from PostgreSQL, and may lack up to ${counted(seconds, "second")} of additions.`)] : [];
+  const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may lack members, because the database that it comes from (PostgreSQL) does not agree with the live counts. Tell your administrator")
+    : seconds ? [h("p", { class: "faint" }, `Users who were added in the last ${counted(seconds, "second")} may be missing from this list.`)] : [];
   return [...warned(warning), ...copy];
 }

@@ -1,5 +1,6 @@
 // Titles and user IDs: what makes one valid, and how titles are found.
 import { get } from "./api.js";
+import { allMatches, matcher, searchFor } from "./search.js";
 
 /** @typedef {{title: string, usersCount: number}} Segment */
 
@@ -21,9 +22,24 @@ export const isName = (text) => text !== "" && searchable(text) === text;
  * @param {AbortSignal} signal
  * @returns {Promise<Segment[]>}
  */
-export async function titlesWith(text, limit, signal) {
+async function titlesWith(text, limit, signal) {
   const query = new URLSearchParams({ search: searchable(text.trim()), sort: "match", figures: "false", limit: `${limit}` });
   return (await get("segments?" + query, { signal })).segments;
+}
+
+/**
+ * completions returns the segments whose titles contain a text, the best match first, and then those that contain its
+ * words. If there may be further ones, all is false.
+ * @type {(text: string, limit: number, signal: AbortSignal) => Promise<{segments: Segment[], all: boolean}>}
+ */
+export async function completions(text, limit, signal) {
+  const literal = await titlesWith(text, limit, signal);
+  if (literal.length === limit) return { segments: literal, all: false };
+  const search = await searchFor(searchable(text.trim()), { signal });
+  if (!search.byWords) return { segments: literal, all: !search.tooCommon };
+  const { segments } = await allMatches(search, "segments?sort=match&figures=false", { signal });
+  const further = segments.filter((s) => !literal.some((l) => l.title === s.title));
+  return { segments: [...literal, ...further].slice(0, limit), all: literal.length + further.length <= limit };
 }
 
 /**
@@ -36,12 +52,14 @@ export async function nearTitles(title, signal) {
   const wanted = title.trim().toLowerCase();
   const letters = [...wanted];
   const half = Math.ceil(letters.length / 2);
-  const parts = new Set([letters, letters.slice(0, half), letters.slice(half), letters.slice(0, 2)].map((part) => part.join("")));
+  const parts = new Set([letters.slice(0, half), letters.slice(half), letters.slice(0, 2)].map((part) => part.join("")));
   parts.delete("");
   const found = await Promise.all([...parts].map((part) => titlesWith(part, 200, signal)));
-  return [...new Set(found.flat().map((s) => s.title))]
+  const byWords = wanted ? (await completions(wanted, 200, signal)).segments : [];
+  const hasWords = matcher(wanted);
+  return [...new Set([...found.flat(), ...byWords].map((s) => s.title))]
     .map((other) => ({ other, edits: distance(letters, [...other.toLowerCase()]) }))
-    .filter(({ other, edits }) => other !== title && (edits <= Math.min(2, half) || other.toLowerCase().includes(wanted)))
+    .filter(({ other, edits }) => other !== title && (edits <= Math.min(2, half) || hasWords(other)))
     .sort((a, b) => a.edits - b.edits)
     .slice(0, 3)
     .map(({ other }) => other);

@@ -13,7 +13,7 @@ const kinds = {
     ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "7d", name: "Week", days: 7 }, { key: "30d", name: "Month", days: 30 }, { key: "all", name: "All", days: Infinity }],
   },
   forecast: {
-    name: "If nobody renews",
+    name: "Forecast",
     usual: "14d",
     ranges: [{ key: "1d", name: "Day", days: 1 }, { key: "14d", name: "2 weeks", days: 14 }, { key: "90d", name: "Quarter", days: 90 }, { key: "365d", name: "Year", days: 365 }],
   },
@@ -54,7 +54,7 @@ export function panel(kind, state, changed) {
       [chart.element.hidden, lacking.hidden] = [points.length < 2, points.length >= 2];
       if (points.length >= 2) chart.draw(points);
       show(lacking, lack);
-      show(numbers, table(name, ["When", "What", "Users"], points.map((p) => [instant(p.at), what(p), p.usersCount ?? ""])));
+      show(numbers, table(name, ["When", "Kind of count", "Users"], points.map((p) => [instant(p.at), what(p), p.usersCount ?? ""])));
     },
     close: chart.close,
   };

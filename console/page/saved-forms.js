@@ -22,7 +22,7 @@ async function write(name, content, was) {
     if (!hasStatus(error, 412) && (content || !hasStatus(error, 404))) throw error;
   }
   const theirs = await versionOf(name, "?consistency=linearizable").catch((error) => {
-    throw new Failure(`The cluster has another version of this audience, which cannot be shown: ${error.message}`, 412);
+    throw new Failure(`Somebody has saved another version of this audience, which cannot be shown: ${error.message}`, 412);
   });
   // The other version may be the user's own, from an attempt whose reply was lost.
   const asWanted = theirs?.q === content?.q && (theirs?.description ?? "") === (content?.description ?? "");
@@ -103,12 +103,12 @@ export function saveForm(suggested, q) {
 /** @type {(was: Version, close: () => void) => HTMLElement} */
 export function changeForm(was, close) {
   const [q, description] = [h("textarea", { name: "q", rows: 3, ...verbatim }, was.q), h("textarea", { name: "description" }, was.description ?? "")];
-  const fields = [h("label", {}, "Expression, of titles with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
+  const fields = [h("label", {}, "Definition: titles of segments, combined with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
   return writeForm({ fields, name: () => was.name, content: () => ({ q: q.value, description: description.value }), was, done: close, cancel: close });
 }
 
 /** @type {(was: Version, close: () => void) => HTMLElement} */
 export function deleteForm(was, close) {
-  const fields = [h("p", { class: "notice warn", role: "alert" }, "Delete ", named(was.name), " and its history, for everybody? Its segments and users stay.")];
+  const fields = [h("p", { class: "notice warn", role: "alert" }, "Delete ", named(was.name), " and its history, for everybody? No segment or user is deleted.")];
   return writeForm({ fields, name: () => was.name, was, done: () => (location.hash = "audiences"), cancel: close });
 }

@@ -3,6 +3,7 @@ import { counted, h, show } from "./dom.js";
 import { trendLine } from "./figures.js";
 import { pause } from "./pause.js";
 import { age, pathOf, someTitles, ticksOf } from "./saved.js";
+import { matcher } from "./search.js";
 
 /** @typedef {import("./saved.js").Definition & Partial<import("./saved.js").Count>} Row */
 
@@ -27,7 +28,7 @@ export function savedListView(state, changed) {
   /** @type {Map<string, {due: number, ticks?: import("./saved.js").Tick[]}>} By name; without ticks after a failure. */
   const trends = new Map();
 
-  const search = h("input", { id: "search", type: "search", placeholder: "Name or title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput: () => go(1) });
+  const search = h("input", { id: "search", type: "search", placeholder: "Name or segment", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput: () => go(1) });
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
   const body = h("tbody");
   const previous = h("button", { id: "previous", onclick: () => turn(-1) }, "Previous");
@@ -36,12 +37,12 @@ export function savedListView(state, changed) {
   const pager = h("nav", { class: "pager", "aria-label": "Pages" }, position, previous, next);
   const head = h("thead", {}, h("tr", {}, Object.entries(columns).map(([name, kind]) => h("th", { class: kind }, name))));
   const list = h("div", { hidden: "" }, h("div", { class: "table segments saved" }, h("table", { "aria-label": "Saved audiences" }, head, body)), pager,
-    h("small", {}, h("p", {}, `A trend covers up to ${trendTicks} ticks. A vertical line marks a change of the expression.`)));
+    h("small", {}, h("p", {}, `A trend shows up to ${trendTicks} recorded counts. A vertical line marks a change of the audience’s definition.`)));
   const toolbar = h("div", { class: "toolbar" }, h("label", {}, "Search", search), summary);
 
   function selection() {
-    const text = search.value.trim().toLowerCase();
-    const matches = all.filter((a) => [a.name, a.q, a.description].some((field) => field?.toLowerCase().includes(text)));
+    const isFound = matcher(search.value.trim());
+    const matches = all.filter((a) => isFound([a.name, a.q, a.description].join("\n")));
     const last = Math.max(1, Math.ceil(matches.length / pageRows));
     const page = Math.min(last, Math.max(1, parseInt(state.get("page") ?? "") || 1));
     return { matches: matches.length, page, last, rows: matches.slice((page - 1) * pageRows, page * pageRows) };
@@ -74,8 +75,8 @@ export function savedListView(state, changed) {
     h("td", { class: "text" }, h("a", { class: "name", href: "#" + pathOf(name) }, name), h("small", {}, description || q),
       emptySegments?.length ? h("small", { class: "warn" }, "No members in ", someTitles(emptySegments, 3)) : []),
     h("td", { class: "drawing" }, trend(name)),
-    h("td", { class: "number" }, usersCount?.toLocaleString() ?? "–"),
-    h("td", { class: "number" }, asOf ? age(asOf) : h("span", { class: "faint" }, "not yet")));
+    h("td", { class: "number", "data-title": "Users" }, usersCount?.toLocaleString() ?? "–"),
+    h("td", { class: "number", "data-title": "Counted" }, asOf ? age(asOf) : h("span", { class: "faint" }, "not yet")));
 
   function draw() {
     const { matches, page, last, rows } = selection();

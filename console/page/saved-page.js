@@ -1,5 +1,5 @@
 import { get, mayCurate, scanSeconds } from "./api.js";
-import { copyable, followCommand, tokenNote } from "./commands.js";
+import { copyable, folded, followCommand } from "./commands.js";
 import { h, instant, named, show, warned } from "./dom.js";
 import { parsed, stateOf } from "./expression.js";
 import { figure } from "./figures.js";
@@ -25,7 +25,7 @@ export function savedView(name, state, changed) {
   const figures = h("div", { class: "figures" });
   const unknown = h("div", { id: "without-members", role: "status" });
   const past = panel("history", state, changed);
-  past.element.querySelector(".plot")?.append(h("small", {}, "A vertical line marks a change of the expression. A break is a tick that was not counted."));
+  past.element.querySelector(".plot")?.append(h("small", {}, "A vertical line marks a change of the audience’s definition. A gap in the line means that no count was recorded."));
   const members = memberList(pathOf(name), name);
   const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element, following(name)));
 
@@ -52,13 +52,13 @@ export function savedView(name, state, changed) {
     /** @type {import("./saved.js").Count} Without a freshness option, which would cost a scan. */
     const { usersCount, asOf, emptySegments, warning } = await get(pathOf(name) + "/count", { seconds: scanSeconds, signal });
     show(figures, figure("Users", usersCount.toLocaleString(), "exact as of " + instant(asOf)));
-    show(unknown, emptySegments?.length ? h("p", { class: "notice warn" }, "No members in ", someTitles(emptySegments, Infinity), ". A misspelled or expired title after NOT leaves nobody out.") : [], warned(warning));
+    show(unknown, emptySegments?.length ? h("p", { class: "notice warn" }, "No members in ", someTitles(emptySegments, Infinity), ". Check the spelling: excluding a segment that has no members leaves nobody out.") : [], warned(warning));
   }
 
   /** @param {AbortSignal} signal */
   async function drawHistory(signal) {
     const ticks = await ticksOf(name, signal);
-    const lack = ticks.length < 2 ? "No history yet. The cluster records the count at each tick, once a day unless configured otherwise, and a line takes two." : "Fewer than two ticks in this range.";
+    const lack = ticks.length < 2 ? "No history yet. Headcount records the count regularly, normally once a day. The chart appears after the second count." : "Fewer than two counts were recorded in this period.";
     past.draw(ticks.filter((t) => t.at >= Date.now() / 1000 - past.range().days * day), lack, aboutTick);
   }
 
@@ -89,11 +89,12 @@ export function savedView(name, state, changed) {
 
 /** @param {string} name */
 const following = (name) => h("section", {}, h("h2", {}, "Follow who enters and leaves"),
-  copyable("follow", "Keep a watched segment equal to this audience, for as long as this runs", followCommand(name)).element,
-  tokenNote("the roles read, write and members"));
+  h("small", {}, "Only segments can be watched. A developer can copy this audience into a watched segment, and keep the copy up to date."),
+  folded("the command that keeps a copy", "the roles read, write and members",
+    copyable("follow", "Update the copy every five minutes, until the command is stopped", followCommand(name)).element));
 
 /** @param {import("./saved.js").Tick} tick */
 function aboutTick({ usersCount, changed, countedAt, emptySegments }) {
   if (usersCount === null) return "not counted";
-  return ["tick", countedAt ? ", counted late" : "", changed ? ", expression changed" : "", ...(emptySegments?.length ? [", no members in ", ...someTitles(emptySegments, 10)] : [])];
+  return [countedAt ? "recorded late" : "recorded", changed ? ", definition changed" : "", ...(emptySegments?.length ? [", no members in ", ...someTitles(emptySegments, 10)] : [])];
 }

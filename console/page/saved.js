@@ -15,7 +15,7 @@ export const pathOf = (name) => "audiences/" + encodeURIComponent(name);
 
 /** @param {string} name is refused here, because a browser would take dots for a step to another path */
 export function checkName(name) {
-  if (!isName(name) || /^\.\.?$/.test(name)) throw new Failure("A name has 1 to 128 bytes and no control characters, and is not “.” or “..”", 400);
+  if (!isName(name) || /^\.\.?$/.test(name)) throw new Failure("A name has at most 128 bytes (about 128 plain letters) and no tabs or other control characters. It cannot be empty, “.” or “..”", 400);
 }
 
 /**

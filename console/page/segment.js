@@ -1,8 +1,8 @@
 import { get, live, scanSeconds } from "./api.js";
 import { watchSections } from "./changes.js";
 import { titleField } from "./combobox.js";
-import { copyable, importCommand, tokenNote } from "./commands.js";
-import { counted, failed, h, instant, named, segmentLink, show, table, warned } from "./dom.js";
+import { copyable, folded, importCommand } from "./commands.js";
+import { changeSince, counted, failed, h, named, segmentLink, show, table, warned } from "./dom.js";
 import { figure, percent, shareBar, signed } from "./figures.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
@@ -27,6 +27,7 @@ export function segmentView(title, state, changed) {
   const figures = h("div", { class: "figures" });
   const past = panel("history", state, changed);
   const future = panel("forecast", state, changed);
+  future.element.querySelector(".plot")?.append(h("small", {}, "The forecast assumes that nobody is added or renewed."));
   const overlap = overlapQuestion(title);
   const members = memberList(path, title);
   const changes = watchSections(path, title);
@@ -35,7 +36,9 @@ export function segmentView(title, state, changed) {
     h("section", {}, h("h2", {}, "Overlap"), overlap.element,
       h("p", {}, h("a", { href: "#audience?" + new URLSearchParams({ all: title }) }, "Build an audience from this segment"))),
     h("section", {}, h("h2", {}, "Look up a user"), userQuestion(title)), members.element,
-    h("section", {}, h("h2", {}, "Upload a list"), copyable("upload", "Add the users of a file; with --remove, take them out", importCommand(title)).element, tokenNote("the role write")));
+    h("section", {}, h("h2", {}, "Add users from a file"), h("small", {}, "The console cannot upload files. A developer can add the users of a CSV file with one command."),
+      folded("the command that imports a file", "the role write",
+        copyable("upload", "Add the users of users.csv. With --remove, the command removes them instead.", importCommand(title)).element)));
   /** @type {string[] | undefined} */
   let near;
 
@@ -53,22 +56,22 @@ export function segmentView(title, state, changed) {
       if (details.hidden) {
         near ??= await nearTitles(title, signal);
         return show(absence, h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), ".", didYouMean(near.map(segmentLink))), warned(warning),
-          h("p", { class: "faint" }, "Upper case, lower case and spaces all count. ", h("a", { href: "#segments" }, "See all segments")));
+          h("p", { class: "faint" }, "A title must match exactly, including capital letters and spaces. ", h("a", { href: "#segments" }, "See all segments")));
       }
       show(absence, title === title.trim() ? [] : h("p", { class: "notice warn" }, "The title ", named(title), " begins or ends with a space."), warned(warning));
 
       const last = ticks.at(-1);
       const expiring = now.usersCount - inAWeek.usersCount;
       show(figures,
-        figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all have expired or were removed"),
-        last ? figure("Since last tick", signed(now.usersCount - last.usersCount), instant(last.at)) : figure("Since last tick", "–", "no tick yet"),
+        figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all members have expired or were removed"),
+        figure(changeSince(ticks.map((p) => p.at)), last ? signed(now.usersCount - last.usersCount) : "–", last ? `${counted(last.usersCount, "user")} at that time` : "no earlier count yet"),
         figure("Expire within a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
 
       // Of the ticks before the segment had users, only the last is of interest.
       const start = [...ticks, now].findIndex((p) => p.usersCount > 0) - 1;
       const before = ticks.filter((p, i) => i >= start && p.at < now.at && p.at >= now.at - past.range().days * day);
-      const lack = last ? "No tick in this range." : "No history yet. The cluster records every count at each tick, once a day unless configured otherwise.";
-      past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "tick, counted late" : "tick"));
+      const lack = last ? "No count was recorded in this period." : "No history yet. Headcount records the count regularly, normally once a day.";
+      past.draw([...before, now], lack, (p) => (p === now ? "now" : p.countedAt ? "recorded late" : "recorded"));
       future.draw(forecast, "", (p) => (p === forecast[0] ? "now" : "forecast"));
     },
     close: () => [past, future, changes, overlap, members].forEach((part) => part.close()),
@@ -95,7 +98,7 @@ function overlapQuestion(title) {
 
 /** @type {(title: string, other: string, signal: AbortSignal) => Promise<import("./dom.js").Children>} */
 async function compare(title, other, signal) {
-  if (other === title) return h("p", { class: "notice warn" }, "That is this segment. Choose another.");
+  if (other === title) return h("p", { class: "notice warn" }, "Choose a segment other than this one.");
   /** @type {{segments: import("./names.js").Segment[], intersection: number, union: number, warning?: string}} */
   const o = await get(`segments/overlap${live}&` + new URLSearchParams([["titles", title], ["titles", other]]), { seconds: scanSeconds, signal });
   if (o.segments.some((s) => s.title === other && s.usersCount === 0)) {
@@ -103,7 +106,7 @@ async function compare(title, other, signal) {
     return [h("p", { class: "notice warn" }, "No segment with users is titled ", named(other), ".", didYouMean(near.map(segmentLink))), ...warned(o.warning)];
   }
   return [
-    h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in either.`),
-    table("Overlap", ["Segment", "In both", "Users"], o.segments.map((s) => [segmentLink(s.title), shareBar(o.intersection, s.usersCount), s.usersCount])),
+    h("p", {}, `${counted(o.intersection, "user")} in both, ${o.union.toLocaleString()} in at least one.`),
+    table("Overlap", ["Segment", "Share that is in both", "Users"], o.segments.map((s) => [segmentLink(s.title), shareBar(o.intersection, s.usersCount), s.usersCount])),
   ];
 }

@@ -1,9 +1,10 @@
-import { get, live, send } from "./api.js";
-import { counted, failed, h, instant, saveFile, segmentLink, show } from "./dom.js";
+import { get, live, parameter } from "./api.js";
+import { changeSince, counted, failed, h, instant, saveFile, segmentLink, show } from "./dom.js";
 import { whyEmpty } from "./empty.js";
 import { signed, trendLine } from "./figures.js";
 import { searchable } from "./names.js";
 import { pause, typingMs } from "./pause.js";
+import { allMatches, candidatesMax, matchesAsCSV, searchFor } from "./search.js";
 
 /** @typedef {import("./names.js").Segment & {trend?: number[], change?: number, expiring?: number}} Row */
 
@@ -17,20 +18,24 @@ import { pause, typingMs } from "./pause.js";
  * @property {Row[]} segments
  * @property {number[]} [ticks]
  * @property {string} [figuresMissing]
+ * @property {number} [requests] how many the page took, if it is the result of a search by words
  */
 
 const pageRows = 50;
 const listSeconds = 15; // a node waits ten for the figures before it answers with the counts alone
 const downloadSeconds = 120;
+const restMsPerRequest = 2000; // a search that takes many requests is repeated less often
 
-/** @type {{name: string, sort?: string, class: string, cell: (s: Row) => import("./dom.js").Child}[]} */
+/** @type {{name: string | ((page: Page) => string), sort?: string, class: string, cell: (s: Row) => import("./dom.js").Child}[]} */
 const columns = [
   { name: "Title", sort: "title", class: "text", cell: (s) => segmentLink(s.title) },
   { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...sinceFirstUsers(s.trend), s.usersCount]) : none()) },
   { name: "Users", sort: "users", class: "number", cell: (s) => s.usersCount.toLocaleString() },
-  { name: "Since last tick", sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
+  { name: (page) => changeSince(page.ticks ?? []), sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
   { name: "Expire within a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
 ];
+
+const tooCommon = `These words are in more than ${candidatesMax.toLocaleString()} titles each, so the list has only the titles that contain exactly what you typed.`;
 
 const none = () => h("span", { class: "faint" }, "–");
 
@@ -47,27 +52,30 @@ export function segmentsView(state, changed) {
   let shown;
   let typing = false;
 
-  const search = h("input", { id: "search", type: "search", placeholder: "Part of a title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput });
+  const search = h("input", { id: "search", type: "search", placeholder: "Words of a title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput });
   const download = h("button", { id: "download", onclick: save }, "Download CSV");
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
   const problem = h("div", { role: "alert" });
   const remark = h("p", { class: "faint" });
-  const headings = columns.map(({ name, sort, class: kind }) =>
-    h("th", { class: kind }, sort ? h("button", { id: "by-" + sort, onclick: () => sortBy(sort) }, name) : name));
+  const searchNote = h("div", { role: "status" });
+  const captions = columns.map(({ sort }) => (sort ? h("button", { id: "by-" + sort, onclick: () => sortBy(sort) }) : h("span")));
+  const headings = columns.map((c, i) => h("th", { class: c.class }, captions[i]));
   const body = h("tbody");
   const previous = h("button", { id: "previous", onclick: () => turn(-1) }, "Previous");
   const next = h("button", { id: "next", onclick: () => turn(1) }, "Next");
   const position = h("span", { class: "faint", role: "status" });
   const pager = h("nav", { class: "pager", "aria-label": "Pages" }, position, previous, next);
   const list = h("div", { hidden: "" },
-    h("div", { class: "table segments" }, h("table", { "aria-label": "Segments" }, h("thead", {}, h("tr", {}, headings)), body)),
+    h("div", { class: "table segments sortable" }, h("table", { "aria-label": "Segments" }, h("thead", {}, h("tr", {}, headings)), body)),
     pager, h("small", {}, remark));
-  const filled = h("div", {}, h("div", { class: "toolbar" }, h("label", {}, "Search", search), summary, download), problem, list);
+  const filled = h("div", {}, h("div", { class: "toolbar" }, h("label", {}, "Search", search), summary, download), problem, searchNote, list);
   const empty = h("div", { class: "narrow" });
 
   const pageNumber = () => Math.max(1, parseInt(state.get("page") ?? "") || 1);
   const lastPage = () => Math.max(1, Math.ceil((shown?.matches ?? 0) / pageRows));
-  const selection = () => ["search", "sort", "order"].map((key) => (state.get(key) ? `&${key}=${encodeURIComponent(state.get(key) ?? "")}` : "")).join("");
+  const typed = () => state.get("search") ?? "";
+  const sortKey = () => state.get("sort") || (typed() ? "match" : "users");
+  const sortedPath = () => `segments${live}${parameter("sort", sortKey())}${parameter("order", state.get("order"))}`;
 
   /** @param {Record<string, string>} values an empty one is the default */
   function set(values) {
@@ -86,7 +94,7 @@ export function segmentsView(state, changed) {
   /** @param {string} sort */
   function sortBy(sort) {
     const first = (/** @type {string} */ sort) => (sort === "title" ? "asc" : "desc");
-    const old = state.get("sort") ?? "users";
+    const old = sortKey();
     const reversed = (state.get("order") ?? first(old)) === "asc" ? "desc" : "asc";
     set({ sort, order: sort === old ? reversed : first(sort) });
   }
@@ -105,19 +113,31 @@ export function segmentsView(state, changed) {
     download.ariaDisabled = "true";
     show(problem);
     try {
-      saveFile("segments.csv", (await send(`segments${live}&format=csv${selection()}`, { seconds: downloadSeconds })).body);
+      const [path, options] = [sortedPath(), { seconds: downloadSeconds }];
+      saveFile("segments.csv", await matchesAsCSV(await searchFor(typed(), options), path, options));
     } catch (error) {
       show(problem, failed(error));
     }
     download.ariaDisabled = null;
   }
 
+  /** @type {(search: import("./search.js").Search, options: import("./api.js").Options) => Promise<Page>} */
+  async function read(search, options) {
+    const offset = (pageNumber() - 1) * pageRows;
+    if (!search.byWords) return get(`${sortedPath()}&limit=${pageRows}&offset=${offset}${parameter("search", search.asked)}`, options);
+    /** @type {Page} */
+    const all = await allMatches(search, sortedPath(), options);
+    return { ...all, segments: all.segments.slice(offset, offset + pageRows) };
+  }
+
   /** @param {Page} page */
   function draw(page) {
+    const names = columns.map(({ name }) => (typeof name === "string" ? name : name(page)));
+    captions.forEach((caption, i) => show(caption, names[i]));
     [filled.hidden, list.hidden, pager.hidden] = [page.total === 0, page.matches === 0, lastPage() === 1];
     show(summary, (state.has("search") ? `${page.matches.toLocaleString()} of ` : "") + counted(page.total, "segment"));
     headings.forEach((th, i) => (th.ariaSort = columns[i].sort !== page.sort ? null : page.order === "asc" ? "ascending" : "descending"));
-    show(body, page.segments.map((s) => h("tr", {}, columns.map((c) => h("td", { class: c.class }, c.cell(s))))));
+    show(body, page.segments.map((s) => h("tr", {}, columns.map((c, i) => h("td", { class: c.class, "data-title": names[i] }, c.cell(s))))));
     show(position, `Page ${pageNumber().toLocaleString()} of ${lastPage().toLocaleString()}`);
     // A disabled button would lose the focus.
     [previous.ariaDisabled, next.ariaDisabled] = [`${pageNumber() === 1}`, `${pageNumber() === lastPage()}`];
@@ -132,23 +152,26 @@ export function segmentsView(state, changed) {
         typing = false;
         await pause(typingMs);
       }
-      /** @type {Page} */
-      const page = await get(`segments${live}&limit=${pageRows}&offset=${(pageNumber() - 1) * pageRows}${selection()}`, { seconds: listSeconds, signal });
+      const options = { seconds: listSeconds, signal };
+      const search = await searchFor(typed(), options);
+      const page = await read(search, options);
+      show(searchNote, search.tooCommon ? h("p", { class: "notice" }, tooCommon) : []);
       if (page.total > 0) empty.replaceChildren();
       else if (!empty.hasChildNodes()) empty.replaceChildren(...whyEmpty(page.prefix));
       shown = page;
       if (pageNumber() > lastPage()) set({ page: `${lastPage()}` });
       else draw(page);
+      if (page.requests) await pause((page.requests - 1) * restMsPerRequest);
     },
   };
 }
 
 /** @param {Page} page */
 function aboutFigures({ ticks, figuresMissing }) {
-  if (figuresMissing) return h("span", { class: "warn" }, `Only the counts are available: ${figuresMissing}.`);
-  const expiry = "Memberships expire unless they are renewed or permanent.";
-  if (!ticks?.length) return `Trends begin with the first tick, at which the cluster records every count. ${expiry}`;
-  return `The cluster records every count at each tick, last on ${instant(ticks.at(-1))}. A trend covers ${counted(ticks.length, "tick")} and the present. ${expiry}`;
+  if (figuresMissing) return h("span", { class: "warn", title: figuresMissing }, "Trends, changes and expiries are not available at the moment. The numbers of users are up to date.");
+  const expiry = "A user leaves a segment when the membership expires, unless it is renewed before then.";
+  if (!ticks?.length) return `Trends appear once Headcount has recorded the counts for the first time, normally within a day. ${expiry}`;
+  return `Headcount records all counts regularly, most recently on ${instant(ticks.at(-1))}. The trends go back at most to ${instant(ticks[0])}. ${expiry}`;
 }
 
 /** @param {number[]} counts The zeros before a segment's first users are dropped, because the jump would flatten the rest. */

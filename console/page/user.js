@@ -37,12 +37,12 @@ export function userQuestion(title) {
 
 /** @type {(user: User, title?: string, lead?: string) => Promise<HTMLElement[]>} */
 async function describe({ ID, segments, suppressedUntil }, title, lead = "") {
-  if (suppressedUntil) return [h("p", {}, named(ID), ` was erased, and is suppressed ${suppressedUntil === never ? "permanently" : "until " + instant(suppressedUntil)}.`)];
+  if (suppressedUntil) return [h("p", {}, named(ID), ` was erased, and cannot be added to a segment ${suppressedUntil === never ? "again" : "until " + instant(suppressedUntil)}.`)];
   if (segments.length === 0) return [h("p", {}, named(ID), " is in no segment.")];
-  const here = !title ? "" : segments.some((s) => s.title === title) ? ", this one included" : ", and not in this one";
+  const here = !title ? "" : segments.some((s) => s.title === title) ? ", including this one" : ", but not in this one";
   return [
     h("p", {}, lead, named(ID), ` is in ${counted(segments.length, "segment")}${here}.`),
-    table("The user's segments", ["Segment", "Expires"], segments.map((s) => [segmentLink(s.title), s.expiredSegment === never ? "never" : instant(s.expiredSegment)])),
+    table("The user's segments", ["Segment", "Membership expires"], segments.map((s) => [segmentLink(s.title), s.expiredSegment === never ? "never" : instant(s.expiredSegment)])),
     ...(title ? [] : await audiencesOf(ID).catch((error) => [failed(error, "The saved audiences are not available.")])),
   ];
 }

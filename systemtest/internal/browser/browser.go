@@ -15,7 +15,9 @@ import (
 	"time"
 
 	cdpbrowser "github.com/chromedp/cdproto/browser"
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
+	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -29,19 +31,38 @@ type Tab struct {
 }
 
 // Open starts Chromium, which ends with the test, and loads a page. It resolves only *.example, to loopback.
-func Open(t *testing.T, url string) Tab {
+func Open(t *testing.T, url string, more ...chromedp.ExecAllocatorOption) Tab {
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(harness.Installed(t, "chromium")), chromedp.Flag("no-sandbox", os.Geteuid() == 0), chromedp.DisableGPU,
 		chromedp.Flag("disable-component-update", true), chromedp.Flag("disable-quic", true), chromedp.Flag("no-proxy-server", true),
 		chromedp.Flag("host-resolver-rules", "MAP *.example 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1"), chromedp.Env("LANGUAGE=en_US"))
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
 	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewExecAllocator(ctx, options...)
+	ctx, cancel = chromedp.NewExecAllocator(ctx, append(options, more...)...)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx)
 	t.Cleanup(cancel)
 	b := Tab{t, ctx}
 	b.Do(chromedp.Navigate(url))
+	return b
+}
+
+// NewTab loads a page in another tab of the same browser, and brings that tab to the front.
+func (b Tab) NewTab(url string) Tab {
+	b.T.Helper()
+	ctx, cancel := chromedp.NewContext(b.ctx)
+	b.T.Cleanup(cancel)
+	tab := Tab{b.T, ctx}
+	tab.Do(chromedp.Navigate(url))
+	return tab.Front()
+}
+
+// Front brings the tab to the front. The console does not refresh a hidden tab.
+func (b Tab) Front() Tab {
+	b.T.Helper()
+	if _, err := chromedp.Call(b.ctx, page.BringToFront, cdp.Empty{}); err != nil {
+		b.T.Fatal(err)
+	}
 	return b
 }
 
@@ -57,9 +78,9 @@ func (b Tab) Do(steps ...chromedp.Action[chromedp.Void]) {
 func (b Tab) Until(expression string) {
 	b.T.Helper()
 	harness.Eventually(b.T, 30*time.Second, expression, func() error {
-		page, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("("+expression+`) ? "" : "the page says: " + document.body.innerText.slice(0, 1000)`))
-		if page != "" {
-			return errors.New(page)
+		said, err := chromedp.Run(b.ctx, chromedp.Evaluate[string]("("+expression+`) ? "" : "the page says: " + document.body.innerText.slice(0, 1000)`))
+		if said != "" {
+			return errors.New(said)
 		}
 		return err
 	})
@@ -143,6 +164,17 @@ func (b Tab) Download(name string, start func()) (content []byte) {
 	return content
 }
 
+// unlabelled is an expression for the visible cells with a digit that have neither a label of their own nor a heading
+// above them, or that lie beyond the edge of the screen.
+const unlabelled = `[...document.querySelectorAll("td")].filter(cell => {
+	if (!cell.checkVisibility() || !/\d/.test(cell.innerText) || cell.querySelector("a")) return false;
+	const box = cell.getBoundingClientRect();
+	if (box.right > innerWidth) return true;
+	if (getComputedStyle(cell, "::before").content === JSON.stringify(cell.dataset.title)) return false;
+	const heading = cell.closest("table").tHead.rows[0].cells[cell.cellIndex];
+	return getComputedStyle(cell).display !== "table-cell" || !heading.checkVisibility();
+}).map(cell => cell.outerHTML).join(" ")`
+
 // Look checks a view narrow and wide, light and dark. go test -artifacts keeps its pictures.
 func (b Tab) Look(view string) {
 	b.T.Helper()
@@ -156,6 +188,9 @@ func (b Tab) Look(view string) {
 			b.Do(chromedp.EmulateViewport(width, 1300))
 			b.Until(fmt.Sprintf("innerWidth === %d && document.documentElement.scrollWidth <= innerWidth", width))
 			b.Until(`[...document.querySelectorAll(".uplot")].every(e => e.offsetWidth === e.parentElement.clientWidth)`)
+			if cells := b.Value(unlabelled); cells != "" {
+				b.T.Errorf("%s at %d px has numbers without a label, or off the screen: %.500s", view, width, cells)
+			}
 			picture, err := chromedp.Run(b.ctx, chromedp.CaptureScreenshot())
 			if err != nil {
 				b.T.Fatal(err)
