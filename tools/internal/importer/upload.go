@@ -14,8 +14,9 @@ import (
 	"headcount/tools/internal/source"
 )
 
-// membershipBytesMax is about the most memory that a membership takes on a replica.
-const membershipBytesMax = 16
+// membershipBytesWorst is the memory that a membership takes on a replica in the worst case that docs/BENCHMARKS.md
+// measures: each user is in one small segment. It serves only the estimate in [withNeed], and limits nothing.
+const membershipBytesWorst = 22
 
 // replaceOne replaces a segment with its list. Only with mayEmpty may that leave it without members.
 func (m *importer) replaceOne(ctx, requests context.Context, lists *lists, title string, mayEmpty bool) error {
@@ -62,13 +63,13 @@ func (m *importer) causeOf(ctx context.Context, err error) error {
 	return cmp.Or(ended, err)
 }
 
-// withNeed adds to a lack of memory how much a list needs.
+// withNeed adds an estimate of the list's memory to an error that says that the cluster is short of memory.
 func withNeed(err error, records uint64) error {
 	if !hasCode(err, errcode.MemoryShort) {
 		return err
 	}
-	return fmt.Errorf("%w; its memory is given back; beside the old list, these %s need up to %.1f MiB, spread over the shards: give the nodes more memory, or add nodes",
-		err, display.Counted(int64(records), "record"), float64(records*membershipBytesMax)/(1<<20))
+	return fmt.Errorf("%w; the upload's memory has been freed; in addition to the old list, these %s need up to %.1f MiB, divided among the shards and held by each replica: give the nodes more memory, or add nodes",
+		err, display.Counted(int64(records), "record"), float64(records*membershipBytesWorst)/(1<<20))
 }
 
 // tryExpiry asks whether the cluster takes a record's expiry. It sends the record for a segment that is no target of the
