@@ -67,7 +67,7 @@ func oneOnEachLine(names []string) any {
 
 func putCommand() *cobra.Command {
 	var in, at string
-	c := ask("put ID SEGMENT", "put a user into a segment", client.Options{ExactExpiries: true},
+	c := ask("put ID SEGMENT", "put a user into a segment, or extend that membership", client.Options{ExactExpiries: true},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			expiry, err := expiryOf(in, at)
 			if err != nil {
@@ -77,7 +77,7 @@ func putCommand() *cobra.Command {
 		})
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m, or never (default: the cluster's write.default_lifetime)")
-	c.Flags().StringVar(&at, "expires-at", "", "`instant` when it ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
+	c.Flags().StringVar(&at, "expires-at", "", "`instant` at which the membership ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
 	return c
 }
 
@@ -85,13 +85,13 @@ func putCommand() *cobra.Command {
 func expiryOf(in, at string) (client.UnixSeconds, error) {
 	switch {
 	case in != "" && at != "":
-		return 0, wrongUsage("--expires-in and --expires-at: give one of them")
+		return 0, wrongUsage("give --expires-in or --expires-at, not both")
 	case in == record.NeverText, at == record.NeverText:
 		return client.Never, nil
 	case in != "":
 		seconds, ok := timeparse.ParseLength(in)
 		if !ok {
-			return 0, wrongUsage("--expires-in %q is no length of time: write it like 30d or 1h30m, or never", in)
+			return 0, wrongUsage("--expires-in %q is not a length of time: write it like 30d or 1h30m, or never", in)
 		}
 		return client.At(time.Now()) + client.UnixSeconds(seconds), nil
 	case at != "":
@@ -115,31 +115,31 @@ func joinCommand() (c *cobra.Command) {
 			}
 			return "joined", tools.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
 		})
-	c.Flags().StringVar(&old, "replace", "", "`ID` of a node that leaves in exchange, so that no shard splits for the new one")
+	c.Flags().StringVar(&old, "replace", "", "`ID` of an existing node that the new node replaces: the old node leaves, and no shard is split")
 	return c
 }
 
 func leaveCommand() (c *cobra.Command) {
 	var force bool
-	c = ask("leave NODE", "remove a node from the cluster, by its ID, and wait until it is out", client.Options{AttemptTimeout: changeTimeout},
+	c = ask("leave NODE", "remove a node from the cluster, by its ID, and wait until it has left", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			return "left", tools.Leave(ctx, headcount, args[0], force, c.ErrOrStderr())
 		})
-	c.Flags().BoolVar(&force, "force", false, "the node does not answer, and will never come back with its data")
+	c.Flags().BoolVar(&force, "force", false, "remove a node that does not answer; use this only if the node will never come back with its data")
 	return c
 }
 
 func drainCommand() *cobra.Command {
 	var patience time.Duration
-	c := ask("drain NODE", "have a node hand over all that it leads, before maintenance, and wait until it has", client.Options{AttemptTimeout: changeTimeout},
+	c := ask("drain NODE", "prepare a node for maintenance: move its leaderships to other nodes, and wait until it leads nothing", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			if patience < 0 {
 				return nil, wrongUsage("--wait is negative: write it like 30s")
 			}
 			return "drained: " + args[0] + " leads nothing; stop it only while /readyz/full passes", tools.Drain(ctx, headcount, args[0], patience)
 		})
-	c.Long = c.Short + "\n\nThe node keeps its data and its votes. It stays drained, also after a restart, until headcount undrain."
-	c.Flags().DurationVar(&patience, "wait", 30*time.Second, "fail if the node still leads after this long; it stays marked as drained")
+	c.Long = c.Short + "\n\nThe node keeps its replicas, and still votes in elections. It stays drained, also after a restart,\nuntil you run headcount undrain."
+	c.Flags().DurationVar(&patience, "wait", 30*time.Second, "fail if the node is still a leader after this long; the node then stays marked as drained")
 	return c
 }
 

@@ -25,15 +25,15 @@ func TestAskTheCluster(t *testing.T) {
 		{"count", exitOK, "SEGMENT  USERS\nsports   2\nnews     1\n"},
 		{"get u1", exitOK, "SEGMENT  EXPIRES\nnews     2099-01-01T00:00:00Z\nsports   2099-12-28T13:20:00Z\n"},
 		{"rm u1 news", exitOK, "deleted\n"},
-		{"rm u1", exitOK, "warning: it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never\nerased\n"},
+		{"rm u1", exitOK, "warning: it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never, which suppresses the user permanently\nerased\n"},
 		{"rm u1 sports", exitOK, "absent\n"},
 		{"count sports", exitOK, "1\n"},
 		{"leave n9", exitFailed, "not in the cluster"},
 		{"put u1", exitUsage, "SEGMENT is missing"},
 		{"put u1 sports --expires-in soon", exitUsage, "write it like 30d"},
 		{"put u1 sports --expires-at 2099-12-28", exitUsage, "has no offset"},
-		{"put u1 sports --expires-in 1d --expires-at 2099-12-28", exitUsage, "give one of them"},
-		{"count --url 127.0.0.1", exitUsage, "is no base URL"},
+		{"put u1 sports --expires-in 1d --expires-at 2099-12-28", exitUsage, "not both"},
+		{"count --url 127.0.0.1", exitUsage, "is not a base URL"},
 	} {
 		var out bytes.Buffer
 		status := Main(t.Context(), strings.Fields(c.args), &out, &out)

@@ -14,12 +14,12 @@ import (
 
 const savedUsage = "the argument is the name of a saved audience"
 
-const expressionHelp = `EXPRESSION joins titles with AND, OR, NOT and parentheses. Put it in single quotes for the shell, and put a title
-in double quotes if it has spaces or symbols. Segments without members are named on standard error, and the exit status
-is still 0.`
+const expressionHelp = `EXPRESSION combines the titles of segments with AND, OR, NOT and parentheses. Put it in single quotes for the shell,
+and put a title in double quotes if it has spaces or symbols. If a segment has no members, the command warns on standard
+error, and still exits with 0.`
 
 func audienceCommand() *cobra.Command {
-	c := readAudience("audience EXPRESSION", "print how many users a combination of segments has",
+	c := readAudience("audience EXPRESSION", "count the users of an audience, which is a combination of segments",
 		func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
 			counted, err := r.headcount.Audience(ctx, expression, r.options...)
 			return counted, counted.UsersCount, err
@@ -30,7 +30,7 @@ func audienceCommand() *cobra.Command {
 
 func rankCommand() *cobra.Command {
 	var limit int
-	c := readAudience("rank EXPRESSION", "print the other segments that most users of an audience are in",
+	c := readAudience("rank EXPRESSION", "rank the other segments by how many users of an audience they contain",
 		func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
 			if err := checkLimit(r.Command, limit); err != nil {
 				return client.Audience{}, nil, err
@@ -42,7 +42,7 @@ func rankCommand() *cobra.Command {
 			}
 			return ranking.Audience, aligned(rows), err
 		})
-	c.Long += "\n\nSHARE is the part of the audience that is in the segment."
+	c.Long += "\n\nThe column SHARE is the percentage of the audience's users who are in that segment."
 	c.Example = `  headcount rank 'sports AND NOT optout' --limit 5`
 	c.Flags().IntVar(&limit, "limit", 20, "how many segments to print")
 	return c

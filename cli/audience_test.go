@@ -110,9 +110,9 @@ func TestAudiencesAndLookupsOfARealNode(t *testing.T) {
 		{"members|a|--format|xml", exitUsage, "", "say csv"},
 		{"members|a|--format|csv|--json", exitUsage, "", "not both"},
 		{"members|a|--format|csv|--limit|1", exitUsage, "", "leave out --limit"},
-		{"changes|--newest|--follow", exitUsage, "", "neither --newest"},
-		{"changes|--format|csv|--cursor-file|cursor", exitUsage, "", "nor CSV"},
-		{"changes|--format|csv|--limit|1", exitUsage, "", "nor CSV"},
+		{"changes|--newest|--follow", exitUsage, "", "cannot be combined with --newest"},
+		{"changes|--format|csv|--cursor-file|cursor", exitUsage, "", "or CSV"},
+		{"changes|--format|csv|--limit|1", exitUsage, "", "or CSV"},
 		{"lookup", exitUsage, "", "ID... is missing"},
 	} {
 		var out, errs bytes.Buffer

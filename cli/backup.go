@@ -31,7 +31,7 @@ func backupCommand() *cobra.Command {
 	c = ask("backup", "write a backup of a running cluster", client.Options{},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			if to == "" || to == "-" && term.IsTerminal(int(os.Stdout.Fd())) {
-				return nil, wrongUsage("say where to: --to FILE, --to s3://BUCKET/KEY, or --to - and a pipe")
+				return nil, wrongUsage("the backup needs a destination: give --to FILE, --to s3://BUCKET/KEY, or --to - and a pipe")
 			}
 			write := func(file io.Writer) error { return downloadBackup(ctx, headcount, local, file) }
 			if to == "-" {
@@ -39,8 +39,8 @@ func backupCommand() *cobra.Command {
 			}
 			return "wrote " + to, storeBackup(ctx, to, write)
 		})
-	c.Flags().StringVar(&to, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written; - for standard output")
-	c.Flags().BoolVar(&local, "local", false, "back up the replicas as they are: works without a majority, but may lack the latest writes")
+	c.Flags().StringVar(&to, "to", "", "`file` or s3://BUCKET/KEY to write; an existing file is replaced only by a complete backup; - for standard output")
+	c.Flags().BoolVar(&local, "local", false, "do not wait for the shards' leaders: this works without a majority of the nodes, but the backup may lack the latest writes")
 	c.AddCommand(&cobra.Command{
 		Use: "verify FILE", Short: "load a backup (a file, s3://BUCKET/KEY, or - for standard input) as restore would, and print a summary", Args: asInUse,
 		RunE: func(c *cobra.Command, path []string) error {

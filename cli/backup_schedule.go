@@ -59,10 +59,10 @@ func (s *scheduledBackups) findings(f *files) []finding.Finding {
 	switch state := s.state(); {
 	case f.current.Load().config.Backup.To == "":
 	case state.failure != nil:
-		return []finding.Finding{finding.New(finding.BackupFailed, "its last backup failed: %s", oneLine(state.failure)).On(f.self.ID)}
+		return []finding.Finding{finding.New(finding.BackupFailed, "the node's last backup failed: %s", oneLine(state.failure)).On(f.self.ID)}
 	case !state.overdueAt.IsZero() && time.Now().After(state.overdueAt):
 		return []finding.Finding{finding.New(finding.BackupFailed, "a scheduled backup is overdue").
-			Advise("it is up to the first node that is ready: see that there is one, that its cluster.yml has backup.to, and that the directory or the store does not hang")}
+			Advise("the first ready node makes the backups: check that a node is ready, that its cluster.yml has backup.to, and that the backup directory or S3 responds")}
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ import (
 func certCommand() *cobra.Command {
 	var path string
 	var node *cobra.Command
-	node = issueCommand("node ID [HOST...]", "make or renew a node's certificate, for its hosts in cluster.yml, localhost, and those given or else those that it had", secure.Lifetime,
+	node = issueCommand("node ID [HOST...]", "make or renew a node's certificate", secure.Lifetime,
 		func(dir secure.Dir, lifetime time.Duration, args []string) (secure.Pair, error) {
 			hosts, err := hostsOf(path, args[0], args[1:])
 			if err != nil {
@@ -31,18 +31,20 @@ func certCommand() *cobra.Command {
 			if len(args) == 1 {
 				hosts = append(hosts, dropped...)
 			} else if len(dropped) > 0 {
-				warn(node, "the new certificate lacks names that the old one had: "+strings.Join(dropped, ", ")+". To keep them, run this again with them")
+				warn(node, "the new certificate lacks names that the old one had: "+strings.Join(dropped, ", ")+". To keep them, run the command again and give them as HOST arguments")
 			}
 			slices.Sort(hosts)
 			return dir.Node(args[0]), dir.MakeNode(args[0], slices.Compact(hosts), lifetime)
 		})
+	node.Long = node.Short + "\n\nThe certificate is valid for localhost, for the node's hosts in cluster.yml, and for each HOST.\n" +
+		"If you give no HOST, a renewed certificate also keeps the names of the old one."
 	node.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`; not needed if hosts are given")
 	return parent("cert", "make certificates and keys",
-		issueCommand("ca", "make a certificate authority, and gossip.keys", secure.AuthorityLifetime,
+		issueCommand("ca", "make a certificate authority, and the file gossip.keys with a key that encrypts the gossip between nodes", secure.AuthorityLifetime,
 			func(dir secure.Dir, lifetime time.Duration, _ []string) (secure.Pair, error) {
 				err := dir.MakeAuthority(lifetime)
 				if errors.Is(err, fs.ErrExist) {
-					err = fmt.Errorf("%w, and stays: a new authority needs another --certs", err)
+					err = fmt.Errorf("%w, and was not changed: to make a new authority, give another directory with --certs", err)
 				}
 				return dir.Authority(), err
 			}),
@@ -52,7 +54,7 @@ func certCommand() *cobra.Command {
 				return dir.Client(name[0]), dir.MakeClient(name[0], lifetime)
 			}),
 		&cobra.Command{
-			Use: "gossip", Short: "print a new line for gossip.keys",
+			Use: "gossip", Short: "print a new gossip key, as a line to add to the file gossip.keys",
 			Run: func(c *cobra.Command, _ []string) { fmt.Fprintln(c.OutOrStdout(), secure.NewGossipKey()) },
 		})
 }
@@ -79,8 +81,8 @@ func issueCommand(use, short string, usual time.Duration, issue func(secure.Dir,
 			return err
 		},
 	}
-	c.Flags().StringVar(&dir, "certs", config.Default().Security.Certs, "`directory` of the files")
-	c.Flags().StringVar(&length, "lifetime", timeparse.FormatLength(int64(usual/time.Second)), "`length` of time for which it is valid")
+	c.Flags().StringVar(&dir, "certs", config.Default().Security.Certs, "`directory` of the certificates and keys")
+	c.Flags().StringVar(&length, "lifetime", timeparse.FormatLength(int64(usual/time.Second)), "`length` of time for which the certificate is valid")
 	return c
 }
 
@@ -135,7 +137,7 @@ func hostsOf(path, id string, given []string) ([]string, error) {
 func withLoopback(given []string) ([]string, error) {
 	for _, host := range given {
 		if strings.ContainsAny(host, ":/, ") && net.ParseIP(host) == nil {
-			return nil, wrongUsage("%q is no host: give names or IP addresses, without ports", host)
+			return nil, wrongUsage("%q is not a valid host: give names or IP addresses, without ports", host)
 		}
 	}
 	return append([]string{"localhost", "127.0.0.1", "::1"}, given...), nil

@@ -19,15 +19,17 @@ import (
 	"headcount/internal/durable"
 )
 
-const changesHelp = `It begins at the oldest event that is kept, and ends after the latest. A token needs the role members.
-With --change, --newest or CSV, users who were erased later are left out, and only --change erased prints erasures.
+const changesHelp = `The command prints the events from the oldest that is kept to the latest. A token needs the role members.
+With --change, --newest or CSV, it omits the events of users who have been erased since, and it prints erasures only
+if you give --change erased.
 
-The file of --cursor-file is renewed after each page has been printed. So a command that is killed misses nothing when it
-runs again with the same filters, but may repeat a page: skip events whose id is not greater than the last one handled.
-What is in a pipe counts as printed, even if its reader dies.
+A cursor is a position in the feed. With --cursor-file, the command stores its cursor after it has printed each page of
+events. If it is killed and run again with the same filters, it misses no event, but may repeat a page: skip the events
+whose id is not greater than the last id that you handled. Events that were written to a pipe count as printed, even if
+the reader of the pipe dies.
 
-The exit status is 3 if events after the cursor are no longer kept, or were lost. Then delete the file, and start again
-as in the example.`
+The exit status is 3 if events after the cursor are no longer kept, or were lost. Then delete the cursor file, and start
+again as in the first example.`
 
 const (
 	cursorBytesMax = 128
@@ -56,9 +58,9 @@ func changesCommand() (c *cobra.Command) {
 			case err != nil:
 				return nil, err
 			case (follow || path != "") && (q.Newest || isCSV):
-				return nil, wrongUsage("--follow and --cursor-file go with neither --newest nor CSV")
+				return nil, wrongUsage("--follow and --cursor-file cannot be combined with --newest or CSV")
 			case limit > 0 && (follow || isCSV):
-				return nil, wrongUsage("--limit goes with neither --follow nor CSV: --since makes a file shorter")
+				return nil, wrongUsage("--limit cannot be combined with --follow or CSV: to get a shorter file, give --since")
 			}
 			stored, err := readCursor(path)
 			if err != nil {
@@ -90,14 +92,14 @@ func changesCommand() (c *cobra.Command) {
   headcount changes --segment sports --change left --since 7d --format csv > left.csv`
 	f := c.Flags()
 	f.BoolVar(&follow, "follow", false, "wait for further events until interrupted, also while nodes or PostgreSQL are down")
-	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of this `title`; may be repeated")
+	f.StringArrayVar(&q.Segments, "segment", nil, "print only the events of the segment with this `title`; may be repeated")
 	f.StringVar(&q.Change, "change", "", "print only the events of this `kind`: entered, left or erased")
 	instantFlag(c, "since", "unless --cursor-file has a cursor, print only the events from this `instant` on", ago, func(at client.UnixSeconds) { q.Since = at })
 	f.BoolVar(&q.Newest, "newest", false, "print the newest event first")
 	f.IntVar(&limit, "limit", 0, "end after this many events")
 	f.StringVar(&format, "format", "", formatUsage+" (default: ndjson)")
 	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
-	f.StringVar(&q.After, "after", "", "begin after this `cursor`, or now, unless --cursor-file has a cursor")
+	f.StringVar(&q.After, "after", "", "begin after this `cursor`; give now to skip all earlier events; ignored if --cursor-file has a cursor")
 	f.StringVar(&path, "cursor-file", "", "`file` to resume from, and to keep the cursor in")
 	return c
 }
@@ -113,7 +115,7 @@ func warnOfUnwatched(c *cobra.Command, headcount *client.Client, titles []string
 	}
 	for _, title := range titles {
 		if !isWatched(watches, title) {
-			fmt.Fprintf(c.ErrOrStderr(), "warning: %q is not watched, or not for this token: see headcount watch\n", title)
+			fmt.Fprintf(c.ErrOrStderr(), "warning: %q is not watched, or this token may not see it: see headcount watch\n", title)
 		}
 	}
 }
@@ -167,7 +169,7 @@ func deliverChanges(page client.ChangesPage, out io.Writer, path string) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("the cursor was not stored, so go on with --after %s: %w", page.Next, err)
+		return fmt.Errorf("the cursor was not stored, so resume with --after %s: %w", page.Next, err)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	var wrong *usageError
 	var unknown *undecided
 	if !began {
-		fmt.Fprintf(errs, "%s --help says more.\n", command.CommandPath())
+		fmt.Fprintf(errs, "Run %s --help for the usage.\n", command.CommandPath())
 	}
 	switch {
 	case isCheck(command, args):
@@ -68,9 +68,12 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 	}
 }
 
+const rootHelp = `Headcount counts the users in each segment. A membership puts a user into a segment until it expires.
+To try it, run "headcount dev", and then "headcount put ann sports" and "headcount count" in another terminal.`
+
 func headcount() *cobra.Command {
 	root := &cobra.Command{
-		Use: "headcount", Short: "Headcount counts the users in each segment.",
+		Use: "headcount", Short: "Headcount counts the users in each segment.", Long: rootHelp,
 		Version: version(), SilenceErrors: true, SilenceUsage: true,
 	}
 	root.SetVersionTemplate("headcount {{.Version}}\n")
@@ -78,10 +81,11 @@ func headcount() *cobra.Command {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), devCommand(), statusCommand(), dismissCommand(), joinCommand(), leaveCommand(), drainCommand(), undrainCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
-		{"Users and segments:", []*cobra.Command{countCommand(), segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), audienceCommand(), rankCommand(), savedCommand(), membersCommand(), getCommand(), lookupCommand(), putCommand(), rmCommand(), eraseCommand(), unsuppressCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Getting started:", []*cobra.Command{devCommand(), putCommand(), getCommand(), countCommand(), audienceCommand(), importCommand(), statusCommand()}},
+		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), dismissCommand(), joinCommand(), leaveCommand(), drainCommand(), undrainCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
+		{"Users and segments:", []*cobra.Command{segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), rankCommand(), savedCommand(), membersCommand(), lookupCommand(), rmCommand(), eraseCommand(), unsuppressCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
 		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
-		{"PostgreSQL and files:", []*cobra.Command{importCommand(), exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},
+		{"PostgreSQL and files:", []*cobra.Command{exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},
 		{"Security:", []*cobra.Command{certCommand(), tokenCommand()}},
 		{"This program:", []*cobra.Command{versionCommand()}},

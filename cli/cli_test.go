@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
 
@@ -83,6 +84,30 @@ func TestHelpIsNoError(t *testing.T) {
 		}
 		if strings.Contains(out.String(), "secret") {
 			t.Errorf("headcount %s shows a password", args)
+		}
+	}
+}
+
+func TestHelpBeginsWithTheCommandsOfTheFirstDay(t *testing.T) {
+	var out bytes.Buffer
+	if status := Main(t.Context(), []string{"--help"}, &out, &out); status != exitOK {
+		t.Fatalf("status %d: %s", status, &out)
+	}
+	paragraphs := strings.Split(out.String(), "\n\n")
+	usage := slices.IndexFunc(paragraphs, func(p string) bool { return strings.HasPrefix(p, "Usage:") })
+	groups := paragraphs[usage+1:]
+	title, entries, _ := strings.Cut(groups[0], "\n")
+	var names []string
+	for entry := range strings.Lines(entries) {
+		names = append(names, strings.Fields(entry)[0])
+	}
+	want := []string{"audience", "count", "dev", "get", "import", "put", "status"}
+	if title != "Getting started:" || !slices.Equal(names, want) {
+		t.Errorf("the first group is %q with %q, want the commands %q", title, names, want)
+	}
+	for _, c := range headcount().Commands() {
+		if n := strings.Count(strings.Join(groups, "\n"), "\n  "+c.Name()+" "); n != 1 {
+			t.Errorf("the help lists %s %d times:\n%s", c.Name(), n, &out)
 		}
 	}
 }

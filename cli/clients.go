@@ -20,7 +20,7 @@ const healthcheckTimeout = 3 * time.Second
 func seedCommand() *cobra.Command {
 	var o tools.SeedOptions
 	c := &cobra.Command{
-		Use: "seed", Short: "post random users, or those of a demonstration",
+		Use: "seed", Short: "fill the cluster with random users, or with demonstration data",
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Out = c.OutOrStdout()
 			return tools.Seed(c.Context(), o)
@@ -28,7 +28,7 @@ func seedCommand() *cobra.Command {
 	}
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000, or 40,000 with --demo")
-	c.Flags().BoolVar(&o.Demo, "demo", false, "post believable users in named, overlapping segments, the same every time, save some audiences, and watch a segment")
+	c.Flags().BoolVar(&o.Demo, "demo", false, "post a fixed set of realistic users in overlapping segments, save some audiences, and watch a segment")
 	return c
 }
 
@@ -38,7 +38,7 @@ func migrateCommand() *cobra.Command {
 		steps int
 	)
 	c := &cobra.Command{
-		Use: "migrate up|down", ValidArgs: []string{"up", "down"}, Short: "move PostgreSQL's schema to the newest version, or down",
+		Use: "migrate up|down", ValidArgs: []string{"up", "down"}, Short: "upgrade PostgreSQL's schema to the newest version (up), or revert it to an earlier one (down)",
 		RunE: func(c *cobra.Command, way []string) error {
 			switch {
 			case way[0] != "up" && way[0] != "down":
@@ -90,7 +90,7 @@ func healthcheckCommand() *cobra.Command {
 	var wait time.Duration
 	var as tools.Credentials
 	c := &cobra.Command{
-		Use: "healthcheck [URL]", Short: "ask a URL and exit 0 if it answers 200",
+		Use: "healthcheck [URL]", Short: "send a GET request to a URL, and exit with 0 if the response has status 200",
 		RunE: func(c *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				url = args[0]
@@ -103,7 +103,7 @@ func healthcheckCommand() *cobra.Command {
 			}
 		},
 	}
-	c.Flags().StringVar(&url, "url", "http://127.0.0.1:8000/readyz", "the `URL` to ask, if no argument gives it")
+	c.Flags().StringVar(&url, "url", "http://127.0.0.1:8000/readyz", "the `URL` to request, if no argument gives it")
 	c.Flags().DurationVar(&wait, "wait", 0, "retry for up to this long, such as 10m, until the URL answers 200")
 	credentialFlags(c, &as)
 	return c

@@ -49,16 +49,16 @@ type devFlags struct {
 func devCommand() *cobra.Command {
 	var o devFlags
 	c := &cobra.Command{
-		Use: "dev", Short: "run a local cluster of three nodes, each a process, with PostgreSQL",
+		Use: "dev", Short: "run three nodes and PostgreSQL on this machine, for trials and development",
 		RunE: func(c *cobra.Command, _ []string) error { return dev(c.Context(), o, c.OutOrStdout()) },
 	}
 	f := c.Flags()
-	f.IntVar(&o.port, "port", 8000, "the first node's HTTP `port`; every other port moves with it")
+	f.IntVar(&o.port, "port", 8000, "the first node's HTTP `port`; all other ports are at fixed offsets from it")
 	f.StringVar(&o.data, "data", "./data", "`directory` for everything the cluster keeps")
-	f.StringVar(&o.postgres, "postgres", "auto", "auto: $"+config.PostgresURLEnv+" if set, else a private server if its programs are installed; none; or a `URL`")
-	f.StringVar(&o.tick, "tick", "0 0 * * *", "the tick's `schedule`, cron syntax or \"@every 30s\"")
+	f.StringVar(&o.postgres, "postgres", "auto", "the database: a `URL`, none, or auto, which uses $"+config.PostgresURLEnv+" if set, and otherwise starts a private server if PostgreSQL is installed")
+	f.StringVar(&o.tick, "tick", "0 0 * * *", "`schedule` of the tick, which frees expired memberships and records the counts in the history: cron syntax, or \"@every 30s\"")
 	f.IntVar(&o.shards, "shards", config.Default().Cluster.Shards, "number of `shards` if the cluster is new: 1 to 64")
-	f.BoolVar(&o.secure, "secure", false, "with TLS on all ports, and a new token that is printed")
+	f.BoolVar(&o.secure, "secure", false, "require TLS on all ports and a token, and print a new token")
 	f.StringArrayVar(&o.settings, "set", nil, "a setting of cluster.yml as `KEY=VALUE`, such as write.expiry_step=1h; may be repeated")
 	return c
 }
@@ -80,7 +80,7 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 	}
 	lock, err := lockfile.Take(filepath.Join(dir, "dev.lock"))
 	if err != nil {
-		return fmt.Errorf("the data directory %s: %w: stop that, or give another --data", dir, err)
+		return fmt.Errorf("the data directory %s: %w: stop the process that uses it, or give another --data", dir, err)
 	}
 	defer func() { _ = lock.Close() }()
 	d := &devCluster{port: o.port, dir: dir, out: &lineWriter{w: out}}
@@ -178,7 +178,7 @@ func (d *devCluster) portsFree() error {
 		for i := range devNodes {
 			ln, err := net.Listen("tcp", d.address(base+i))
 			if err != nil {
-				return fmt.Errorf("%w: is another one running? --port moves all ports", err)
+				return fmt.Errorf("%w: is another headcount dev running? --port moves all ports", err)
 			}
 			if err := ln.Close(); err != nil {
 				return err
@@ -212,7 +212,7 @@ func (d *devCluster) startPostgres(ctx context.Context, choice string) (stop fun
 		}
 		server, err := pglocal.Start(ctx, options)
 		if err != nil {
-			return nil, fmt.Errorf("a private PostgreSQL (--postgres none does without): %w", err)
+			return nil, fmt.Errorf("starting a private PostgreSQL (to run without one, give --postgres none): %w", err)
 		}
 		d.postgres = server.URL()
 		d.out.printf("postgres %s", d.postgres)
@@ -268,7 +268,7 @@ func (d *devCluster) awaitReady(ctx context.Context) bool {
 	for i := range devNodes {
 		node, err := d.as.Dial(d.url(i), client.Options{AttemptTimeout: time.Second})
 		if err != nil {
-			d.out.printf("not known to be ready: %v", err)
+			d.out.printf("could not check whether the nodes are ready: %v", err)
 			return false
 		}
 		defer node.Close()

@@ -72,5 +72,5 @@ func TestARemovalFromAnEmptySegmentWarns(t *testing.T) {
 	status, said := importText(t, "id\nann\n", "--segment", "News", "--remove")
 	wantSaid(t, status, said, exitOK, "warning", `"News" has no members`)
 	status, said = importText(t, "id\nann\ncy\n", "--segment", "news", "--remove")
-	wantSaid(t, status, said, exitOK, "1 more were not there")
+	wantSaid(t, status, said, exitOK, "1 more did not exist")
 }

@@ -26,29 +26,29 @@ func emptyCommand() (c *cobra.Command) {
 			}
 			return statusOf(headcount.Empty(ctx, args[0]))
 		})
-	c.Long = c.Short + "\n\nIt names the saved audiences and the watch that use the segment. If there are any, it asks on a terminal."
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Long = c.Short + "\n\nThe command warns if saved audiences use the segment, or if the segment is watched.\nOn a terminal, it then asks for confirmation."
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return c
 }
 
 func replaceCommand() (c *cobra.Command) {
 	var yes bool
-	c = ask("replace SEGMENT WITH", "atomically give SEGMENT the members of the segment WITH, which is empty afterwards", client.Options{},
+	c = ask("replace SEGMENT WITH", "atomically replace the members of SEGMENT with those of the segment WITH, and leave WITH empty", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			title, with := args[0], args[1]
 			if title != with {
 				if hasHistory(ctx, headcount, with) {
 					warn(c, fmt.Sprintf("the history of %q stays with that title, and %q keeps its own", with, title))
 				}
-				if !mayEnd(c, usesOf(ctx, headcount, with), yes, fmt.Sprintf("Move all users of %q to %q, and leave these behind?", with, title)) {
+				if !mayEnd(c, usesOf(ctx, headcount, with), yes, fmt.Sprintf("Move all users of %q to %q, although the audiences or the watch above keep using the old title?", with, title)) {
 					return nil, errors.New("nothing was replaced")
 				}
 			}
 			return statusOf(headcount.Replace(ctx, title, with))
 		})
-	c.Long = c.Short + "\n\nThe saved audiences, the watch and the history of WITH stay with that title, and the command names them.\n" +
-		"If an audience or a watch is among them, it asks on a terminal."
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	c.Long = c.Short + "\n\nThis renames WITH to SEGMENT. Saved audiences, a watch and the history keep the title WITH, and the command lists them.\n" +
+		"On a terminal, it asks for confirmation if a saved audience or a watch uses WITH."
+	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
 	return c
 }
 

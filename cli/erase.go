@@ -17,7 +17,14 @@ import (
 	"headcount/tools"
 )
 
-const suppressUsage = "never, to ignore new memberships of the user for good, or a `length` of time, such as 90d, after which the user can be added again"
+const suppressUsage = "also ignore new memberships of an erased user for this `length` of time, such as 90d; never means that the suppression never ends"
+
+const rmHelp = `With SEGMENT, the command ends that one membership. Without SEGMENT, it erases the user from all segments and from
+PostgreSQL. To erase the users who are listed in a file, or to get a receipt, use headcount erase.`
+
+const rmExample = `  headcount rm ann sports              # ann leaves one segment
+  headcount rm ann                     # ann is erased, and can be added again
+  headcount rm ann --suppress never    # ann is erased, and the suppression never ends`
 
 // suppression reads --suppress. It returns 0 for none.
 func suppression(text string) (time.Duration, error) {
@@ -36,7 +43,7 @@ func suppression(text string) (time.Duration, error) {
 
 func rmCommand() (c *cobra.Command) {
 	var suppress string
-	c = ask("rm ID [SEGMENT]", "remove a user from a segment, or from everywhere, PostgreSQL included", client.Options{},
+	c = ask("rm ID [SEGMENT]", "remove one user from a segment, or erase the user from all segments and PostgreSQL", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			var written client.Written
 			length, err := suppression(suppress)
@@ -46,7 +53,7 @@ func rmCommand() (c *cobra.Command) {
 			case suppress == "" && len(args) > 1:
 				return statusOf(headcount.Delete(ctx, args[0], args[1]))
 			case len(args) > 1:
-				return nil, wrongUsage("--suppress is for the whole user: leave out the segment")
+				return nil, wrongUsage("--suppress applies to all segments of a user: leave out the segment")
 			case err != nil:
 			case suppress == "":
 				written, err = headcount.Erase(ctx, args[0])
@@ -54,7 +61,7 @@ func rmCommand() (c *cobra.Command) {
 				written, err = headcount.Suppress(ctx, args[0], length)
 			}
 			if err == nil && written.Memberships == nil && length != client.Forever {
-				warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never")
+				warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never, which suppresses the user permanently")
 			}
 			tellEnded(c, args[0], written.Memberships)
 			if err == nil && length > 0 && length < time.Hour {
@@ -63,6 +70,8 @@ func rmCommand() (c *cobra.Command) {
 			return written.Status, err
 		})
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
+	c.Long = c.Short + "\n\n" + rmHelp
+	c.Example = rmExample
 	c.Flags().StringVar(&suppress, "suppress", "", suppressUsage)
 	return c
 }
@@ -102,8 +111,9 @@ func unsuppressCommand() (c *cobra.Command) {
 	return c
 }
 
-const eraseHelp = `FILE is read as by headcount import, and needs only a column of IDs. All input is read and checked before anybody is
-erased. To take users out of one segment only, use headcount import --remove.`
+const eraseHelp = `FILE may have any format that headcount import reads, and needs only a column of IDs. All input is read and checked
+before anybody is erased. To erase one user by ID, use headcount rm ID. To take users out of one segment only, use
+headcount import --remove.`
 
 func eraseCommand() *cobra.Command {
 	var (
@@ -113,7 +123,7 @@ func eraseCommand() *cobra.Command {
 		asJSON         bool
 	)
 	c := &cobra.Command{
-		Use: "erase FILE...", Short: "erase the users of files from all segments, PostgreSQL included",
+		Use: "erase FILE...", Short: "erase the users who are listed in files from all segments and PostgreSQL",
 		Example: "  headcount erase --dry-run leavers.csv\n  headcount erase --suppress never --wait --json leavers.csv > receipt.json",
 		RunE: func(c *cobra.Command, paths []string) (err error) {
 			if o.Suppress, err = suppression(suppress); err != nil {
@@ -139,8 +149,8 @@ func eraseCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	f.StringVar(&from, "from", "", "`format` of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
 	f.StringVar(&suppress, "suppress", "", suppressUsage)
-	f.BoolVar(&o.WaitForCopy, "wait", false, "end only when PostgreSQL has deleted the users' rows, and fail if one remains")
-	f.BoolVar(&asJSON, "json", false, "print a receipt, which names no user; all else goes to standard error")
+	f.BoolVar(&o.WaitForCopy, "wait", false, "wait until PostgreSQL has deleted the users' rows, and fail if a row remains")
+	f.BoolVar(&asJSON, "json", false, "print a receipt as JSON, without any user ID; all other output goes to standard error")
 	f.BoolVar(&o.DryRun, "dry-run", false, "read and check the input, show the first IDs, and erase nobody")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
 	f.StringVar(&flags.columns, "columns", "", "`name` of the column with the IDs, if it is not recognized")
@@ -166,7 +176,7 @@ func eraseFiles(ctx context.Context, o tools.EraseOptions, flags fileFlags, from
 	}
 	defer files.Close()
 	if name := files.Unfinished(); name != "" {
-		return nil, fmt.Errorf("%s shows that a job or a copy has not finished, so users may be missing; nobody was erased: wait for it to finish, or remove that if it is left over", name)
+		return nil, fmt.Errorf("%s shows that a job or a copy has not finished, so users may be missing; nobody was erased: wait for the job to finish, or delete that path if it is a leftover", name)
 	}
 	if err := checkInputs(files, o.Options); err != nil {
 		return nil, err

@@ -33,8 +33,8 @@ func TestCertificatesAreWarnedOfOnlyAfterTheirRenewalIsDue(t *testing.T) {
 		for left, want := range map[time.Duration]string{
 			c.lifetime/3 - time.Hour: "", // cert-manager renews by default, and may need a second try
 			c.notice + time.Second:   "",
-			c.notice - time.Second:   "its certificate expires at 2030-01-01T00:00:00Z",
-			-time.Second:             "its certificate expired at",
+			c.notice - time.Second:   "the node's certificate expires at 2030-01-01T00:00:00Z",
+			-time.Second:             "the node's certificate expired at",
 		} {
 			f, found := expiring(inUse, end.Add(-left))
 			if found != (want != "") || !strings.Contains(f.Message, want) || found && strings.Contains(f.Advice, "authority") != c.authority {
@@ -59,10 +59,10 @@ func TestEveryCertificateInUseIsWatched(t *testing.T) {
 	}
 	after(errors.Join(dir.MakeAuthority(time.Hour), dir.MakeNode("n1", nil, secure.Lifetime)), `the authority "Headcount CA `)
 	after(renewAuthority(dir), "")
-	after(dir.MakeNode("n1", nil, time.Hour), "its certificate expires")
+	after(dir.MakeNode("n1", nil, time.Hour), "the node's certificate expires")
 	after(dir.MakeNode("n1", nil, day), "")
 	c.HTTP.CertFile, c.HTTP.KeyFile = public.Node("web").Cert, public.Node("web").Key
-	after(errors.Join(public.MakeAuthority(secure.AuthorityLifetime), public.MakeNode("web", nil, time.Hour)), "its http.cert_file expires")
+	after(errors.Join(public.MakeAuthority(secure.AuthorityLifetime), public.MakeNode("web", nil, time.Hour)), "the node's http.cert_file expires")
 }
 
 // renewAuthority adds a certificate for the same key to ca.crt, after the old one.

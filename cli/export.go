@@ -16,9 +16,9 @@ import (
 	"headcount/tools"
 )
 
-const exportHelp = `With --segment, --audience or --saved, it writes one line for each user, which import --segment can read. It first waits
-until PostgreSQL has what the cluster has, and then leaves out the users whom the cluster excludes. So it needs --url too,
-and a token needs the roles read and monitor.`
+const exportHelp = `With --segment, --audience or --saved, the command writes one line for each user, which import --segment can read.
+It first waits until PostgreSQL has all acknowledged writes, and then checks each user against the cluster, so that
+erased and excluded users are left out. It therefore needs --url too, and a token needs the roles read and monitor.`
 
 func exportCommand() *cobra.Command {
 	var (
@@ -54,7 +54,7 @@ func exportCommand() *cobra.Command {
 				return wrongUsage("--url and --wait go with --segment, --audience or --saved: to wait before exporting all memberships, run headcount verify")
 			case everybody:
 			case o.All:
-				return wrongUsage("--all does not go with --segment, --audience or --saved, which are about the present users")
+				return wrongUsage("--all does not go with --segment, --audience or --saved, which export only unexpired memberships")
 			case o.NoWait && given("wait"):
 				return wrongUsage("give --wait or --no-wait, not both")
 			case saved != nil:
@@ -73,11 +73,11 @@ func exportCommand() *cobra.Command {
 	f.StringArrayVar(&audiences, "audience", nil, "write the users of this `expression`, as for headcount audience")
 	f.StringArrayVar(&saved, "saved", nil, "write the users of the saved audience with this `name`")
 	f.DurationVar(&o.Wait, "wait", time.Minute, "with --segment, --audience or --saved: how long to wait for PostgreSQL to catch up")
-	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has, unchecked; only --saved still asks the cluster")
+	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has now, without checking it against the cluster; --saved still gets its expression from the cluster")
 	f.StringVar(&format, "format", "ndjson", "ndjson or csv")
 	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
-	f.StringVar(&o.Path, "to", "", "`file` or s3://BUCKET/KEY to write, or to replace once all is written (default: standard output)")
+	f.StringVar(&o.Path, "to", "", "`file` or s3://BUCKET/KEY to write; an existing file is replaced only by a complete export (default: standard output)")
 	f.BoolVar(&o.All, "all", false, "include expired memberships")
 	return c
 }

@@ -29,11 +29,11 @@ type fileFlags struct {
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
-	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment, expiry, removal and lifetime, if they are not recognized; - skips one")
+	f.StringVar(&r.columns, "columns", "", "`names` of the columns with ID, segment, expiry, removal and lifetime, in this order, if they are not recognized; give - for a column that is not to be read")
 	f.StringVar(&r.segment, "segment", "", "`title` of the segment, for records that name none")
 	f.StringVar(&r.expiresIn, "expires-in", "", "`lifetime`, such as 30d or never, of the memberships whose records have no expiry")
 	f.StringVar(&r.dateOrder, "date-order", "", "`order` of dates like 01/02/2028: dmy or mdy")
-	f.Func("split-segments", "`characters`, such as ',|' or tab, each of which separates the titles in a cell; lists in brackets are read too", func(more string) error {
+	f.Func("split-segments", "split a cell into several segments at each of these `characters`, such as ',|' or tab; lists in brackets are split too", func(more string) error {
 		if more = strings.ReplaceAll(more, `\t`, "\t"); more == "tab" {
 			more = "\t"
 		}
@@ -43,22 +43,22 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 		r.separators += more
 		return nil
 	})
-	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, or ms, us or ns for milliseconds and less (default: s)")
-	f.StringVar(&r.capExpiry, "cap-expiry", "", "`lifetime`, such as 365d, to which later expiries and \"never\" are shortened")
-	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: the highest decides about a membership")
+	f.StringVar(&r.expiryUnit, "expiry-unit", "", "`unit` of expiries that are numbers: s, ms, us or ns since 1970 (default: s)")
+	f.StringVar(&r.capExpiry, "cap-expiry", "", "shorten every expiry, including \"never\", to at most this `lifetime` from now, such as 365d")
+	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: of several records for one membership, the one with the highest value wins")
 	f.BoolVar(&r.remove, "remove", false, "take the users out of their segments, instead of adding them")
-	f.StringVar(&r.removeIf, "remove-if", "", "`column` that marks removals by true or a time, or a column and the values that do, such as Op=D or Op=D,DELETE")
+	f.StringVar(&r.removeIf, "remove-if", "", "treat a record as a removal if this `column` holds true or a time; or list the values that mean a removal, as in Op=D,DELETE")
 	r.defineReading(f)
 }
 
 // defineReading defines the flags that a list of users needs too.
 func (r *fileFlags) defineReading(f *pflag.FlagSet) {
-	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, if the file does not name them: id,segment,expired_segment")
+	f.StringVar(&r.header, "header", "", "`names` of all columns in their order, for a file without a header, such as id,segment,expired_segment")
 	f.StringVar(&r.delimiter, "delimiter", "", "`character` between two fields of a CSV, or tab (default: detected)")
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
-	f.BoolVar(&r.allRecords, "all-records", false, "all records are meant, although rows are hidden, or a column or a folder has different statuses")
+	f.BoolVar(&r.allRecords, "all-records", false, "confirm that every record is to be used, even if rows are hidden, or if a column or the folders show different statuses")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
 }
@@ -121,7 +121,7 @@ func (r *fileFlags) removals(s *tools.File) error {
 	}
 	switch {
 	case r.remove:
-		return wrongUsage("--remove takes out the users of all records, and --remove-if those of some: leave one out")
+		return wrongUsage("--remove treats every record as a removal, and --remove-if only the marked records: leave one out")
 	case column == "" || column == "-" || strings.HasSuffix(column, "!") || strings.IndexAny(values, `='"`) == 0 || slices.Contains(s.RemoveIf.Values, ""):
 		return wrongUsage("--remove-if %q: write it like _fivetran_deleted or Op=D, with one = and no quotes around the value alone", r.removeIf)
 	case s.Columns[removal] != "" && s.Columns[removal] != column:

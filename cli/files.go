@@ -96,7 +96,7 @@ func (f *files) loadConfig() (*config.Config, error) {
 	self, listed := c.Node(f.self.ID)
 	switch {
 	case c.Cluster.Name != f.first.Cluster.Name:
-		return nil, fmt.Errorf("%s is of the cluster %s, and this node is in the cluster %s", f.path, c.Cluster.Name, f.first.Cluster.Name)
+		return nil, fmt.Errorf("%s describes the cluster %s, but this node is in the cluster %s", f.path, c.Cluster.Name, f.first.Cluster.Name)
 	case !listed:
 		return nil, fmt.Errorf("%s does not list the node %s", f.path, f.self.ID)
 	case c.Postgres.URL != f.first.Postgres.URL:
@@ -154,7 +154,7 @@ func (f *files) follow(ctx context.Context, hangups <-chan os.Signal, logger *sl
 		now := f.reload()
 		apply(now)
 		if now.failure != nil {
-			logger.Error("a change to the files was not applied", "err", now.failure)
+			logger.Error("a change to the configuration files was not applied", "err", now.failure)
 		}
 		access.Audit(logger, "reload", "complete", now.failure == nil, "tokens", len(now.policy.Tokens),
 			"settings", fileSettings(before.config, true).Differences(fileSettings(now.config, true)))
@@ -165,10 +165,10 @@ func (f *files) notices() node.Notices {
 	now := f.current.Load()
 	n := node.Notices{PeerTLS: now.peerTLS().String(), TokensDigest: now.tokensDigest, Findings: now.findings(f.self)}
 	if now.failure != nil {
-		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to its files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
+		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to the node's configuration files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
 	}
 	if now.needsRestart {
-		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "its cluster.yml has changes that take a restart").On(f.self.ID))
+		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "the node's cluster.yml has changes that take effect only after a restart").On(f.self.ID))
 	}
 	if !now.expires.IsZero() {
 		n.CertificateExpires = now.expires.Unix()

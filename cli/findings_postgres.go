@@ -16,7 +16,7 @@ func (r reporter) addPostgresFindings(n *node.Notices) {
 	if r.sink != nil {
 		losses, known = r.sink.Losses()
 		if err, facts := r.sink.LossesError(), r.sink.Feed().Facts(); pglayout.IsForeign(err) && facts.Owners != nil { // else it was dismissed since
-			replaced := finding.New(finding.PostgresReplaced, "its PostgreSQL is empty, or is not the database that the cluster has copied to, so writes wait in the outbox, and lists and the feed are refused")
+			replaced := finding.New(finding.PostgresReplaced, "the node's PostgreSQL is empty, or is not the database that the cluster has copied to. Writes wait in the outbox, and requests for member lists and the feed are refused")
 			n.Findings = append(n.Findings, replaced.On(r.files.self.ID).At(facts.Now))
 		} else if err != nil {
 			unchecked := finding.New(finding.CheckFailed, "PostgreSQL may have gaps or quarantined rows, because the check for them fails: %v", err)
@@ -50,7 +50,7 @@ func (r reporter) feedFindings() (found []finding.Finding) {
 	case r.sink != nil:
 		found = append(r.hooks.Findings(), r.sink.Feed().Findings()...)
 	case len(r.files.webhooks()) > 0:
-		idle := finding.New(finding.WebhookFailing, "it has webhooks, but no PostgreSQL to keep the feed in")
+		idle := finding.New(finding.WebhookFailing, "the node has webhooks, but no PostgreSQL to keep the feed in")
 		found = append(found, idle.On(r.files.self.ID).Advise("set postgres.url, or take the webhooks out of cluster.yml"))
 	}
 	return found
@@ -69,7 +69,7 @@ func aheadFindings(streams []pgsink.StreamStatus, resynced func(shard uint32) ui
 	if shards == nil {
 		return nil
 	}
-	return []finding.Finding{finding.New(finding.ResyncNeeded, "PostgreSQL has writes that the cluster lacks, which may be erasures").In(shards...).At(latest)}
+	return []finding.Finding{finding.New(finding.ResyncNeeded, "PostgreSQL has writes that the cluster lacks, and some of them may be erasures").In(shards...).At(latest)}
 }
 
 func lossFindings(l pgsink.Losses) (found []finding.Finding) {

@@ -21,8 +21,8 @@ const (
 // credentialFlags defines --ca and --cert. The token comes from the environment alone: others can see arguments.
 func credentialFlags(c *cobra.Command, as *tools.Credentials) {
 	*as = tools.EnvironmentCredentials()
-	c.Flags().StringVar(&as.CA, "ca", as.CA, "`file` with the authority of the nodes' certificates, or $HEADCOUNT_CA; a token is taken from $HEADCOUNT_TOKEN")
-	c.Flags().StringVar(&as.Cert, "cert", as.Cert, "`file` NAME.crt with a client's certificate, beside NAME.key, or $HEADCOUNT_CERT")
+	c.Flags().StringVar(&as.CA, "ca", as.CA, "`file` with the certificate authority that signed the nodes' certificates, or $HEADCOUNT_CA. A token, if needed, is read from $HEADCOUNT_TOKEN")
+	c.Flags().StringVar(&as.Cert, "cert", as.Cert, "`file` NAME.crt with a client certificate, or $HEADCOUNT_CERT. Its key must be in NAME.key in the same directory")
 }
 
 // lengthOf reads the value of a flag that is a length of time.
@@ -56,7 +56,7 @@ func hideDefault(c *cobra.Command, flag string) { c.Flags().Lookup(flag).DefValu
 
 func needDSN(dsn string) error {
 	if dsn == "" {
-		return wrongUsage("no PostgreSQL: give --dsn, or set %s", config.PostgresURLEnv)
+		return wrongUsage("the URL of PostgreSQL is missing: give --dsn, or set %s", config.PostgresURLEnv)
 	}
 	if err := checkPostgres(dsn); err != nil {
 		return wrongUsage("%v", err)
@@ -70,7 +70,7 @@ func zoneFlag(c *cobra.Command) func() (*time.Location, error) {
 	return func() (*time.Location, error) {
 		at, err := time.LoadLocation(*name)
 		if err != nil || *name == "Local" {
-			return nil, wrongUsage("--timezone %q is no time zone: write it like Europe/Berlin", *name)
+			return nil, wrongUsage("--timezone %q is not a known time zone: write it like Europe/Berlin", *name)
 		}
 		return at, nil
 	}

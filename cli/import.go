@@ -23,13 +23,22 @@ type importFlags struct {
 	zone func() (*time.Location, error)
 }
 
+const importHelp = `FILE may be a file, a folder, a zip archive, s3://BUCKET/KEY, or - for standard input. The command detects the format,
+and recognizes columns with names such as id, segment, expires_at and expires_in, so most imports need no flag.
+Try a new file with --dry-run first. See docs/IMPORT.md.`
+
+const importExample = `  headcount import --dry-run users.csv
+  headcount import users.csv
+  headcount import --segment vip --expires-in 30d --header id ids.txt
+  headcount import --from postgres --dsn postgres://localhost/old`
+
 func importCommand() *cobra.Command {
 	var (
 		o     tools.ImportOptions
 		flags importFlags
 	)
 	c := &cobra.Command{
-		Use: "import [FILE...]", Short: "post the memberships of a PostgreSQL table, or of files, folders and zip archives, also in S3",
+		Use: "import [FILE...]", Short: "load memberships from files or from a PostgreSQL table", Example: importExample,
 		RunE: func(c *cobra.Command, path []string) error {
 			o.Out = c.OutOrStdout()
 			if c.Flags().Changed("remove") || c.Flags().Changed("remove-if") {
@@ -41,6 +50,7 @@ func importCommand() *cobra.Command {
 			return importUsers(c.Context(), o, flags, path)
 		},
 	}
+	c.Long = c.Short + "\n\n" + importHelp
 	f := c.Flags()
 	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
 	urlFlag(c, &o.URL, &o.As)
@@ -50,9 +60,9 @@ func importCommand() *cobra.Command {
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
 	shrinkFlag(c, &o, "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%")
-	f.BoolVar(&o.Stream, "stream", false, "the input is a stream of new events: send each within a second, also if its user was erased since the import began")
-	f.BoolVar(&o.FullSpeed, "full-speed", false, "do not slow down to the rate of the copy in PostgreSQL, behind which other writes then wait")
-	f.BoolVar(&o.WaitForCopy, "wait-for-copy", false, "end only when PostgreSQL has all of it, so that the members can be listed")
+	f.BoolVar(&o.Stream, "stream", false, "treat the input as a stream of new events: send each record within a second, even if its user was erased after the import began")
+	f.BoolVar(&o.FullSpeed, "full-speed", false, "do not slow down for PostgreSQL; other writes then reach PostgreSQL only after the import's backlog")
+	f.BoolVar(&o.WaitForCopy, "wait-for-copy", false, "wait until PostgreSQL has all imported records, so that the members can be listed")
 	f.BoolVar(&o.DryRun, "dry-run", false, "read and check everything, show the first records, and post nothing")
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
@@ -79,10 +89,10 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		return wrongUsage("--replace starts from the beginning after an interruption: leave out --state")
 	}
 	if o.Stream && (o.Replace || o.State != "") {
-		return wrongUsage("--stream takes events as they come, and --replace and --state a list that can be read again: leave one out")
+		return wrongUsage("--stream cannot be combined with --replace or --state, which need an input that can be read again: leave one out")
 	}
 	if o.Replace && flags.file.orderBy != "" {
-		return wrongUsage("--replace takes a whole list, and --order-by events: leave one out")
+		return wrongUsage("--replace takes a whole list, whereas --order-by orders single changes: leave one out")
 	}
 	if o.Replace && flags.file.remove {
 		return wrongUsage("--replace keeps only the users of the input, and --remove takes them out: leave one out")
@@ -99,7 +109,7 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		}
 		o.Segment, flags.file.segment = flags.file.segment, ""
 		if !reflect.ValueOf(flags.file).IsZero() {
-			return wrongUsage("--from postgres goes without the flags for files, except --segment: name and convert the columns with --query")
+			return wrongUsage("--from postgres cannot be combined with the flags for files, except --segment: name and convert the columns with --query")
 		}
 		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
 		return tools.Import(ctx, o)
@@ -143,7 +153,7 @@ func checkInputs(files *tools.Files, o tools.ImportOptions) error {
 		}
 	}
 	if name := files.Unfinished(); name != "" && o.Replace {
-		return fmt.Errorf("%s shows that a job or a copy has not finished, so members may be missing; nothing was replaced: wait for it to finish, or remove that if it is left over", name)
+		return fmt.Errorf("%s shows that a job or a copy has not finished, so members may be missing; nothing was replaced: wait for the job to finish, or delete that path if it is a leftover", name)
 	}
 	for _, name := range files.LeftOut() {
 		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden or unfinished\n", name)

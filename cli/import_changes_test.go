@@ -81,7 +81,7 @@ func TestTakingAFileOutOfASegment(t *testing.T) {
 	run("id\nann", "--remove --segment news --replace", exitUsage)
 	run("id\nann", "--remove --segment sports --dry-run", 0)
 	run("id,_fivetran_deleted\nbob,false", "--remove --segment news", exitFailed, "--remove-if")
-	run("id,expiry,status\nann,yesterday,unsubscribed\nnobody,,bounced", "--remove --segment news", 0, "1 more were not there")
+	run("id,expiry,status\nann,yesterday,unsubscribed\nnobody,,bounced", "--remove --segment news", 0, "1 more did not exist")
 	run("id,segment\nbob,sports", "--remove", 0)
 	run("id,segment\nbob,news\ncy,news\nann,sports", "--replace --expires-in 1d", 0, `left 1 segment unchanged that the input does not name, such as "overdue"`)
 	node.wantMembers(t, members{"news": "bob cy", "sports": "ann", "overdue": "di"})

@@ -102,7 +102,7 @@ func TestListsAddTheRightPeople(t *testing.T) {
 		{name: "placeholders", text: nobody, status: exitFailed, says: []string{"refused records: 7", "warning", `ID "NA" may`}, want: members{"s": "u1 NA"}},
 		{name: "one as a string", args: s, text: `{"id":"undefined"}`, status: exitFailed, says: []string{"placeholder"}},
 		{name: "one verbatim", args: s + "--verbatim", text: "id\nundefined\nNA", want: members{"s": "undefined NA"}},
-		{name: "one removed", args: s, text: "id,remove\nundefined,true", says: []string{"1 more were not there", "warning", "has no members"}},
+		{name: "one removed", args: s, text: "id,remove\nundefined,true", says: []string{"1 more did not exist", "warning", "has no members"}},
 		{name: "one as a title", text: "id,segment\na,undefined", says: []string{"warning"}, want: members{"undefined": "a"}},
 		{name: "North America", text: "id,segment\noauth2|github|17,NA", want: members{"NA": "oauth2|github|17"}},
 		{name: "IDs on one line", args: s + "--header id", text: "u1,u2,u3\n", says: []string{"warning", "looks like a list"}, want: members{"s": "u1,u2,u3"}},

@@ -32,10 +32,10 @@ func TestReplacingThroughAProxyThatForbidsIt(t *testing.T) {
 		afterUpload bool // it is forbidden only then
 		says        string
 	}{
-		{"one segment", one, http.StatusForbidden, true, false, "trying a replacement before the upload"},
-		{"two segments", two, http.StatusForbidden, true, false, "trying a replacement before the upload"},
-		{"no such route", one, http.StatusNotFound, true, false, "trying a replacement before the upload"},
-		{"only DELETE", two, http.StatusForbidden, false, false, "trying to remove a temporary segment before the upload"},
+		{"one segment", one, http.StatusForbidden, true, false, "testing whether a replacement is allowed, before the upload"},
+		{"two segments", two, http.StatusForbidden, true, false, "testing whether a replacement is allowed, before the upload"},
+		{"no such route", one, http.StatusNotFound, true, false, "testing whether a replacement is allowed, before the upload"},
+		{"only DELETE", two, http.StatusForbidden, false, false, "testing whether a temporary segment can be removed, before the upload"},
 		{"too late", one, http.StatusForbidden, true, true, "warning"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

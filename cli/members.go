@@ -15,9 +15,9 @@ import (
 	"headcount/internal/audience"
 )
 
-const membersHelp = `EXPRESSION is as for headcount audience, and may be a single title. A node reads the list from PostgreSQL, once that has
-the latest writes, and checks it against memory. A token needs the role members. If the list breaks off, the exit status
-is 1, and the node's log says why.`
+const membersHelp = `EXPRESSION is the title of a segment, or an expression as for headcount audience. A node waits until PostgreSQL has the
+latest writes, reads the list from there, and leaves out the users whom the cluster has removed or excludes. A token needs
+the role members. If the list is cut short, the exit status is 1, and the node's log says why.`
 
 func membersCommand() *cobra.Command {
 	var saved, differs bool
@@ -58,7 +58,7 @@ func membersCommand() *cobra.Command {
 	r.Example = "  headcount members 'sports AND NOT optout' --limit 10\n  headcount members --saved reachable --format csv > reachable.csv"
 	f := r.Flags()
 	f.BoolVar(&saved, "saved", false, savedUsage)
-	f.IntVar(&limit, "limit", 0, "print only this many, up to 10,000: the first by ID")
+	f.IntVar(&limit, "limit", 0, "print only the first users by ID, this many, up to 10,000")
 	f.StringVar(&after, "after", "", "begin after this `ID`")
 	f.StringVar(&format, "format", "", formatUsage+" (default: bare IDs)")
 	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest additions; removals and opt-outs count at once"
@@ -94,8 +94,17 @@ func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
 	return out.Flush()
 }
 
+const copiedHelp = `The answer is one word:
+
+  copied        PostgreSQL has all acknowledged writes.
+  quarantined   PostgreSQL has all but the writes that it has refused: see headcount status.
+  changing      PostgreSQL has all writes, but is still emptying or replacing a large segment.
+  behind        Some writes have not reached PostgreSQL yet.
+  unavailable   PostgreSQL cannot be read, or lacks writes that can no longer be copied (a gap).
+  off           The cluster is not configured to copy to PostgreSQL.`
+
 func copiedCommand() *cobra.Command {
-	r := read("copied", "print whether PostgreSQL has all acknowledged writes: copied, quarantined, changing, behind, unavailable or off",
+	r := read("copied", "print whether PostgreSQL has all acknowledged writes",
 		func(ctx context.Context, r *reading, _ []string) (any, error) {
 			progress, err := r.headcount.CopyProgress(ctx, r.options...)
 			if len(progress.Quarantined) > 0 {
@@ -103,8 +112,7 @@ func copiedCommand() *cobra.Command {
 			}
 			return progress.Stage, err
 		})
-	r.Long = r.Short + "\n\nquarantined means that it has them, except for those that it has refused: see headcount status." +
-		"\nchanging means that it has them, except in large segments that are being emptied or replaced."
+	r.Long = r.Short + "\n\n" + copiedHelp
 	r.Flags().Lookup("local").Hidden = true // only the leaders know the latest writes
 	return r.Command
 }

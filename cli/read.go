@@ -58,7 +58,7 @@ func lookupCommand() *cobra.Command {
 			}
 			return aligned(rows), err
 		})
-	r.Long = r.Short + "\n\nWith - alone, it reads the IDs from standard input, one on each line."
+	r.Long = r.Short + "\n\nIf the only argument is -, the command reads the IDs from standard input, one on each line."
 	r.Example = "  headcount lookup u1 u2\n  headcount members sports | headcount lookup -"
 	return r.Command
 }

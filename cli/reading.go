@@ -53,8 +53,8 @@ func readWithin(timeout time.Duration, use, short string, do readFunc) *reading 
 		}
 		return shown, err
 	})
-	r.Flags().BoolVar(&r.local, "local", false, "answer from the node's own memory: works without a majority, but the answer may be stale")
-	r.Flags().BoolVar(&r.asJSON, "json", false, "print the response of the API")
+	r.Flags().BoolVar(&r.local, "local", false, "answer from the node's own memory: this works without a majority of the nodes, but the answer may be stale")
+	r.Flags().BoolVar(&r.asJSON, "json", false, "print the API's JSON response")
 	return r
 }
 
@@ -105,7 +105,7 @@ func checkLimit(c *cobra.Command, limit int) error {
 	return nil
 }
 
-const formatUsage = "`format`: ndjson, csv, or spreadsheet for CSV with an apostrophe before what a spreadsheet would evaluate or round"
+const formatUsage = "`format`: ndjson, csv, or spreadsheet, which is CSV with an apostrophe before each name that a spreadsheet would evaluate or round"
 
 // downloadFormat checks --format of a list. --json is ndjson, and "" is neither.
 func downloadFormat(format string, asJSON bool) (client.Format, error) {

@@ -21,14 +21,14 @@ import (
 	"headcount/pgsink"
 )
 
-const mayBeMissing = `Recovery makes this node a new cluster of one, with what is listed below.
-- Writes that only the other nodes had are lost: the last moment's, or all since this node was down or cut off.
-- Erasures may be among them. headcount resync brings back afterwards what PostgreSQL has of those writes.
+const mayBeMissing = `Recovery makes this node a new cluster of one, with the data that is listed below.
+- Writes that only the other nodes had are lost: the most recent writes, or all writes since this node went down or was cut off.
+- Erasures may be among the lost writes. Afterwards, headcount resync restores the lost writes that had reached PostgreSQL.
 - Writes whose outcome was unknown may take effect.
-- The other nodes can join only with empty data directories. If one of them has later entries, recover that one.
+- The other nodes can join only with empty data directories. If one of them has later entries, recover that node instead.
 `
 
-const resyncNext = `Users who were erased after this state are back, and suppressions from then are missing, until you run
+const resyncNext = `Users who were erased after this data was saved are back, and later suppressions are missing, until you run
 headcount resync. Do that once all nodes are ready, and before clients write again. Without PostgreSQL, repeat those
 erasures yourself.
 `
@@ -36,7 +36,7 @@ erasures yourself.
 func restoreCommand() *cobra.Command {
 	var from, dsn string
 	var spread bool
-	c := offlineCommand("restore [FILE]", "begin a new cluster from a backup (- for standard input) or from PostgreSQL, on one stopped node or on all",
+	c := offlineCommand("restore [FILE]", "create a new cluster from a backup or from PostgreSQL",
 		func(ctx context.Context, n offlineNode, path []string) error {
 			switch {
 			case spread:
@@ -48,7 +48,8 @@ func restoreCommand() *cobra.Command {
 			restore := func(r *backup.Reader) error { return node.Restore(n.options, r, tellShards(n.out)) }
 			return n.restore(resyncNext, func() error { return readBackup(ctx, path[0], n.out, restore) })
 		})
-	c.Long = c.Short + "\n\nFILE may be s3://BUCKET/KEY. Without --spread, run it on one node, which needs memory for all shards."
+	c.Long = c.Short + "\n\nFILE is a backup: a file, s3://BUCKET/KEY, or - for standard input. Stop all nodes first.\n" +
+		"Without --spread, run the command on one node, which needs enough memory for all shards."
 	c.Args = func(c *cobra.Command, args []string) error {
 		switch {
 		case from == "" && len(args) == 0:
@@ -60,8 +61,8 @@ func restoreCommand() *cobra.Command {
 		}
 		return asInUse(c, args)
 	}
-	c.Flags().StringVar(&from, "from", "", "`postgres`: there is no backup; begin an empty cluster that can apply PostgreSQL's suppressions")
-	c.Flags().BoolVar(&spread, "spread", false, "keep only this node's share of the shards; run it on every node of the configuration, with the same backup")
+	c.Flags().StringVar(&from, "from", "", "give `postgres` if there is no backup: this creates an empty cluster, which headcount resync then fills from PostgreSQL, suppressions included")
+	c.Flags().BoolVar(&spread, "spread", false, "restore only the shards that are placed on this node; run the command on every node of the configuration, with the same backup")
 	dsnFlag(c, &dsn, "the database for --from postgres, in place of postgres.url")
 	return c
 }
@@ -82,7 +83,7 @@ func recoverCommand() *cobra.Command {
 	var yes bool
 	var to string
 	var others []string
-	c := offlineCommand("recover", "make a stopped node a cluster of one, or write a backup of its data, when a majority is lost for good",
+	c := offlineCommand("recover", "after a majority of the nodes is lost for good, make a stopped survivor a cluster of one, or back up its data",
 		func(ctx context.Context, n offlineNode, _ []string) error {
 			if to != "" && yes {
 				return wrongUsage("give either --to, which writes a backup, or --yes, which recovers this node")
@@ -98,9 +99,9 @@ func recoverCommand() *cobra.Command {
 				return errors.New("nothing was changed: to recover, run it again with --yes")
 			})
 		})
-	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another survivor's data `directory`, for shards that this node lacks; may be repeated")
+	c.Flags().StringArrayVar(&others, "with", nil, "a copy of another surviving node's data `directory`, for shards that this node lacks; may be repeated")
 	c.Flags().BoolVar(&yes, "yes", false, "perform the recovery; without this flag, only report what the node has and what may be missing")
-	c.Flags().StringVar(&to, "to", "", "let the node keep its data, and write a backup for restore --spread to this `file` or s3://BUCKET/KEY")
+	c.Flags().StringVar(&to, "to", "", "do not change the node; write a backup of its data to this `file` or s3://BUCKET/KEY, for restore --spread")
 	return c
 }
 
@@ -130,7 +131,7 @@ func offlineCommand(use, short string, run func(context.Context, offlineNode, []
 		},
 	}
 	c.Flags().StringVar(&path, "config", "cluster.yml", "the cluster's configuration `file`")
-	c.Flags().StringVar(&id, "node", "", "which of the file's nodes this is")
+	c.Flags().StringVar(&id, "node", "", "ID of this node in the configuration file")
 	return c
 }
 
@@ -162,7 +163,7 @@ func (n offlineNode) rebuild(next string, write func() error) error {
 func (n offlineNode) tellNext(next string) {
 	fmt.Fprint(n.out, next)
 	if len(n.file.Changes.Webhooks) > 0 {
-		fmt.Fprintln(n.out, "No webhook is sent until you run headcount dismiss webhooks-held. Each then begins with a reset. In a rehearsal, leave them held.")
+		fmt.Fprintln(n.out, "No webhook is sent until you run headcount dismiss webhooks-held. Each webhook then begins with a reset message. If this is only a rehearsal, do not dismiss that finding.")
 	}
 }
 
@@ -176,7 +177,7 @@ func checkStopped(nodes []config.Node) error {
 		}
 	}
 	if len(running) > 0 {
-		return fmt.Errorf("stop all nodes first (running: %s). While a majority has its data, replace the others with leave and join instead", strings.Join(running, ", "))
+		return fmt.Errorf("stop all nodes first (running: %s). If a majority of the nodes still has its data, replace the lost nodes with headcount leave and headcount join instead", strings.Join(running, ", "))
 	}
 	return nil
 }
@@ -196,7 +197,7 @@ const resyncTellEvery = 5 * time.Second
 
 func resyncCommand() (c *cobra.Command) {
 	var force, dry bool
-	c = ask("resync", "make the cluster equal to PostgreSQL, after restore or recover; writes are refused while it loads", client.Options{AttemptTimeout: changeTimeout},
+	c = ask("resync", "reload the cluster from PostgreSQL, after restore or recover; writes are refused meanwhile", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			run, tell, summary := headcount.Resync, tellResync(c.ErrOrStderr()), resyncSummary
 			if dry {
@@ -215,7 +216,7 @@ func resyncCommand() (c *cobra.Command) {
 			}
 			return summary(done), err
 		})
-	c.Flags().BoolVar(&force, "force", false, "go on although PostgreSQL has a gap, far fewer memberships, quarantined writes, or suppressions under another hash key")
+	c.Flags().BoolVar(&force, "force", false, "resync even if PostgreSQL lacks writes (a gap), has far fewer memberships than the cluster, has quarantined writes, or has suppressions that were made with another hash key")
 	c.Flags().BoolVar(&dry, "dry-run", false, "only name the segments that would shrink by more than 25%; change nothing, and refuse no writes")
 	return c
 }
@@ -256,7 +257,7 @@ func resyncSummary(p client.ResyncProgress) string {
 		lines = append(lines, fmt.Sprintf("suppressed users who had rows in PostgreSQL, and were erased there again: %d", p.Erased))
 	}
 	if p.Skipped > 0 {
-		lines = append(lines, fmt.Sprintf("rows that were left out, because the cluster takes no such name or expiry: %d", p.Skipped))
+		lines = append(lines, fmt.Sprintf("rows that were left out, because the cluster does not accept their ID, title or expiry: %d", p.Skipped))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -26,7 +26,7 @@ func (n offlineNode) restoreShare(ctx context.Context, path string) error {
 		if err != nil {
 			return err
 		}
-		fmt.Fprintf(n.out, "done: %s holds the shards %v. Do the same on every other node of %s, and start them all: the cluster begins when the last one runs\n",
+		fmt.Fprintf(n.out, "done: %s holds the shards %v. Do the same on every other node of %s, and start them all: the cluster begins when the last node has started\n",
 			n.options.Self.ID, held, n.path)
 		n.tellNext(resyncNext)
 		return nil

@@ -114,7 +114,7 @@ func (r reporter) overload() []finding.Finding {
 	if server := r.panics.server.Load(); server == nil || time.Since(server.LastOverload()) > overloadEndsAfter {
 		return nil
 	}
-	return []finding.Finding{finding.New(finding.WritesSlow, "bulk requests get 503, because more arrive than it can write").On(r.files.self.ID)}
+	return []finding.Finding{finding.New(finding.WritesSlow, "bulk requests get 503, because more arrive than the node can write").On(r.files.self.ID)}
 }
 
 // panics reports the requests that have met a bug.

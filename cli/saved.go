@@ -19,7 +19,7 @@ import (
 )
 
 func savedCommand() *cobra.Command {
-	return parent("saved", "keep audiences under names, with their counts and history",
+	return parent("saved", "save audiences under names, and read their counts and history",
 		savedPutCommand(), savedListCommand(), savedGetCommand(), savedCountCommand(), savedHistoryCommand(), savedOfCommand(), savedSyncCommand(), savedRmCommand())
 }
 
@@ -47,8 +47,8 @@ func savedPutCommand() (c *cobra.Command) {
 		})
 	c.Args = endsInExpression
 	c.Example = `  headcount saved put reachable '(sports OR news) AND NOT optout'`
-	c.Flags().StringVar(&description, "description", "", "`text` that says what it is for")
-	c.Flags().BoolVar(&replace, "replace", false, "change it if it exists; it keeps its history, and its description unless one is given")
+	c.Flags().StringVar(&description, "description", "", "`text` that says what the audience is for")
+	c.Flags().BoolVar(&replace, "replace", false, "overwrite an audience of the same name; its history is kept, and so is its description unless you give a new one")
 	return c
 }
 
@@ -91,7 +91,7 @@ func savedCountCommand() *cobra.Command {
 			counted, err := r.headcount.SavedCount(ctx, name, r.options...)
 			return counted.Audience, counted.UsersCount, err
 		})
-	c.Long = c.Short + "\n\nIt counts anew. With --local it prints the latest count at once, which is normally less than a minute old."
+	c.Long = c.Short + "\n\nThe command counts the audience now. With --local, it prints at once the count that the cluster last made in the\nbackground, which is normally less than a minute old."
 	return c
 }
 
@@ -135,7 +135,7 @@ func savedSyncCommand() *cobra.Command {
 	var title string
 	var every time.Duration
 	c := &cobra.Command{
-		Use: "sync NAME", Short: "make a segment equal to a saved audience, so that it can be watched",
+		Use: "sync NAME", Short: "replace a segment's members with the users of a saved audience, so that you can watch who enters and leaves",
 		Example: "  headcount saved sync reachable --to reachable-now --every 5m --require-exclusions",
 		RunE: func(c *cobra.Command, args []string) error {
 			if title == "" {
@@ -165,7 +165,7 @@ func savedSyncCommand() *cobra.Command {
 }
 
 func savedRmCommand() *cobra.Command {
-	return ask("rm NAME", "delete a saved audience and its history; no membership changes", client.Options{AttemptTimeout: changeTimeout},
+	return ask("rm NAME", "delete a saved audience and its history; its segments are not changed", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			return client.Deleted, headcount.DeleteAudience(ctx, args[0], "")
 		})

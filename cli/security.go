@@ -40,7 +40,7 @@ func loadEncryption(c *config.Config, id string) (e encryption, err error) {
 		if err != nil {
 			return e, fmt.Errorf("security.certs: %w", err)
 		}
-		e.inUse = certificatesOf("its certificate", chain)
+		e.inUse = certificatesOf("the node's certificate", chain)
 	}
 	if peers != config.Off {
 		e.gossip = cluster.Encryption{Send: e.tls.PeersDial, Require: e.tls.PeersRequire}
@@ -60,7 +60,7 @@ func loadEncryption(c *config.Config, id string) (e encryption, err error) {
 		if err != nil {
 			return e, fmt.Errorf("http.cert_file: %w", err)
 		}
-		e.inUse = append(e.inUse, certificatesOf("its http.cert_file", chain)...)
+		e.inUse = append(e.inUse, certificatesOf("the node's http.cert_file", chain)...)
 	}
 	if len(e.inUse) > 0 {
 		e.expires = slices.MinFunc(e.inUse, byEnd).NotAfter
@@ -95,13 +95,13 @@ func (l *locks) load(c *config.Config, id string) error {
 	if tokensErr == nil && (c.Security.HasTokens() || l.policy.Tokens != nil) {
 		l.policy.Tokens = access.NewTokens(tokens...)
 		if !c.Security.HasTokens() {
-			tokensErr = errors.New("there are no tokens any more, so nobody is let in now, and everybody after the next restart")
+			tokensErr = errors.New("there are no tokens any more: the node refuses every client now, and will admit every client after its next restart")
 		}
 	}
 	l.tokensDigest = digestOfTokens(l.policy.Tokens)
 	e, err := loadEncryption(c, id)
 	if l.tls.PeersRequire && !e.tls.PeersRequire || l.policy.RequireTLS && c.HTTP.TLS < config.Require || l.tls.AskClients && !e.tls.AskClients {
-		err = errors.New("security.peer_tls or http.tls requires less than before: that takes a restart")
+		err = errors.New("security.peer_tls or http.tls requires less than before, and such a change takes a restart")
 	}
 	if err == nil {
 		l.encryption, l.policy.RequireTLS = e, c.HTTP.TLS >= config.Require
@@ -140,7 +140,7 @@ func (l *locks) findings(self config.Node) (all []finding.Finding) {
 		lacks = append(lacks, "tokens")
 	}
 	if len(lacks) > 0 {
-		all = append(all, finding.New(finding.NodeOpen, "it listens beyond loopback, and does not require %s", strings.Join(lacks, " or ")).On(self.ID))
+		all = append(all, finding.New(finding.NodeOpen, "the node listens beyond loopback, and does not require %s", strings.Join(lacks, " or ")).On(self.ID))
 	}
 	if f, found := expiring(l.inUse, time.Now()); found {
 		all = append(all, f.On(self.ID))

@@ -9,13 +9,13 @@ import (
 	"headcount/client"
 )
 
-const atUsage = "count at a later `instant`, if nobody renews"
+const atUsage = "predict the count at this later `instant`, assuming that no membership is added or renewed"
 
 func countCommand() *cobra.Command {
 	var prefix, after string
 	var limit int
 	var later bool
-	r := read("count [SEGMENT]", "print how many users are in a segment, or in each",
+	r := read("count [SEGMENT]", "print how many users are in one segment, or in every segment",
 		func(ctx context.Context, r *reading, segment []string) (any, error) {
 			for flag, option := range map[string]client.ReadOption{"prefix": client.Prefix(prefix), "after": client.After(after), "limit": client.Limit(limit)} {
 				switch {
@@ -59,7 +59,7 @@ func countRows(counts []client.SegmentCount) []string {
 func segmentsCommand() *cobra.Command {
 	var q client.SegmentsQuery
 	var format string
-	r := read("segments", "search and sort the segments, with their change since the last tick and what expires within a week",
+	r := read("segments", "search and sort the segments, with their counts and trends",
 		func(ctx context.Context, r *reading, _ []string) (any, error) {
 			switch err := checkLimit(r.Command, q.Limit); {
 			case err != nil:
@@ -75,7 +75,7 @@ func segmentsCommand() *cobra.Command {
 			}
 			page, err := r.headcount.Segments(ctx, q, r.options...)
 			if page.FiguresMissing != "" {
-				warn(r.Command, "there are only counts: "+page.FiguresMissing)
+				warn(r.Command, "CHANGE and EXPIRING are not available: "+page.FiguresMissing)
 			}
 			if next := q.Offset + len(page.Segments); next < page.Matches {
 				r.PrintErrf("%s: %d more follow: give --offset %d, or a greater --limit\n", r.CommandPath(), page.Matches-next, next)
@@ -86,13 +86,15 @@ func segmentsCommand() *cobra.Command {
 			}
 			return aligned(rows), err
 		})
+	r.Long = r.Short + "\n\nCHANGE is how much the count has changed since the last tick, which is daily by default.\n" +
+		"EXPIRING is how many memberships expire within a week. A - stands for a number that is not known."
 	r.Example = "  headcount segments --search sport --sort expiring\n  headcount segments --format csv > segments.csv"
 	f := r.Flags()
-	f.StringVar(&q.Search, "search", "", "only the titles that contain this `text`, in any case")
+	f.StringVar(&q.Search, "search", "", "print only the titles that contain this `text`, ignoring case")
 	f.StringVar(&q.Sort, "sort", "", "`column` to sort by: users, title, change or expiring, or match for the best matches of --search (default: users)")
 	f.StringVar(&q.Order, "order", "", "`direction`: asc or desc (default: desc for numbers)")
 	f.IntVar(&q.Offset, "offset", 0, "skip this many segments")
-	f.IntVar(&q.Limit, "limit", 0, "print only this many, up to 1,000 unless as CSV (default: 50, or all as CSV)")
+	f.IntVar(&q.Limit, "limit", 0, "print only this many segments: at most 1,000, except with --format csv (default: 50, or all with --format csv)")
 	f.BoolVar(&q.CountsOnly, "counts", false, "print only the counts, which is faster")
 	f.StringVar(&format, "format", "", "`csv`: write a file for spreadsheets")
 	return r.Command
@@ -107,7 +109,7 @@ func figure[N int64 | uint64](format string, n *N) string {
 }
 
 func historyCommand() *cobra.Command {
-	return withPeriod(read("history SEGMENT", "print how many users a segment had at each tick",
+	return withPeriod(read("history SEGMENT", "print a segment's past counts, one for each tick (daily by default)",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
 			history, err := r.headcount.History(ctx, args[0], r.options...)
 			return showPoints("TICK", history), err
@@ -123,7 +125,7 @@ func withPeriod(r *reading) *cobra.Command {
 
 func forecastCommand() *cobra.Command {
 	var step string
-	r := read("forecast SEGMENT", "print how many users a segment will have over the next 14 days, if nobody renews",
+	r := read("forecast SEGMENT", "print how many users a segment will have over the next 14 days, if no membership is added or renewed",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
 			length, err := lengthOf("--step", step)
 			if err != nil {
@@ -133,7 +135,7 @@ func forecastCommand() *cobra.Command {
 			return showPoints("AT", forecast), err
 		})
 	r.instantOption("until", "end at this `instant`", ahead, client.Until)
-	r.Flags().StringVar(&step, "step", "1d", "`length` of time between two rows, of which there are at most 1,000")
+	r.Flags().StringVar(&step, "step", "1d", "`length` of time between two rows; at most 1,000 rows are allowed")
 	return r.Command
 }
 

@@ -16,7 +16,7 @@ import (
 
 func setCommand() (c *cobra.Command) {
 	var asJSON bool
-	c = ask("set [KEY] [VALUE]", "change a replicated setting on all nodes, or print them", client.Options{},
+	c = ask("set [KEY] [VALUE]", "change a cluster-wide (replicated) setting without a restart, or print all such settings", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			switch len(args) {
 			case 1:
@@ -38,7 +38,7 @@ func setCommand() (c *cobra.Command) {
 			}
 			return aligned(rows), err
 		})
-	c.Flags().BoolVar(&asJSON, "json", false, "print the settings as an object")
+	c.Flags().BoolVar(&asJSON, "json", false, "print the settings as a JSON object")
 	return c
 }
 

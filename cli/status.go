@@ -26,6 +26,30 @@ const (
 
 func (r checkResult) Error() string { return fmt.Sprint("exit status ", int(r)) }
 
+const statusHelp = `The first line says whether anything needs attention. Each problem, called a finding, follows with what to do.
+
+The incarnation is the cluster's random ID, which a restore or a recovery changes. The cluster group is the Raft group
+that keeps the list of nodes and the settings. Each shard is another Raft group, with a leader of its own.
+
+The table of nodes has these columns, besides the addresses:
+
+  STATE            whether the node is a member, is joining or is leaving, and whether it is drained
+  ALIVE            whether the node has been heard from recently
+  RELEASE          the release of Headcount that the node runs
+  VERSION          the version of the protocol between nodes that this release speaks
+  CLOCK            how far the node's clock is ahead of the cluster's time
+
+The table of shards has these columns, besides the counts:
+
+  LEADER           the node that takes the shard's writes
+  TERM, INDEX      the Raft term, and the leader's position in the shard's log
+  REPLICAS (LAG)   the nodes that hold the shard, and how many log entries each is behind the leader
+  DIGESTS          whether replicas at the same position hold the same data; - if no two are at the same position
+  WATERMARK        memberships that expired by this time were freed by a tick; counts do not depend on that
+  OUTBOX ROWS      the writes that have not reached PostgreSQL yet
+
+The tick is the scheduled job that frees expired memberships and records each segment's count in its history.`
+
 func statusCommand() *cobra.Command {
 	var (
 		url           string
@@ -33,7 +57,7 @@ func statusCommand() *cobra.Command {
 		asJSON, check bool
 	)
 	c := &cobra.Command{
-		Use: "status", Short: "print what needs attention, and the cluster as a table",
+		Use: "status", Short: "print what needs attention, and the state of the nodes, the shards and PostgreSQL",
 		RunE: func(c *cobra.Command, _ []string) error {
 			switch {
 			case check:
@@ -48,9 +72,10 @@ func statusCommand() *cobra.Command {
 			return as.Status(c.Context(), url, c.OutOrStdout())
 		},
 	}
+	c.Long = c.Short + "\n\n" + statusHelp
 	urlFlag(c, &url, &as)
 	c.Flags().BoolVar(&asJSON, "json", false, "print the full response of GET /cluster instead of the table")
-	c.Flags().BoolVar(&check, "check", false, "exit with 0 if nothing needs attention, 1 for a warning, 2 for a critical finding, 3 if that cannot be told")
+	c.Flags().BoolVar(&check, "check", false, "exit with 0 if nothing needs attention, 1 for a warning, 2 for a critical finding, 3 if the state is unknown")
 	return c
 }
 
@@ -78,18 +103,23 @@ func isCheck(c *cobra.Command, args []string) bool {
 	})
 }
 
+const dismissHelp = `The finding is hidden on all nodes. Dismissing one of these findings also has an effect:
+
+  postgres-replaced   The nodes start to copy to the new database.
+  postgres-taken      The nodes take the database over, once the other cluster has stopped using it.
+  postgres-differs    The cluster compares itself with PostgreSQL again.
+  webhooks-held       The webhooks are sent again.`
+
 func dismissCommand() (c *cobra.Command) {
 	var id string
-	c = ask("dismiss CODE", "hide a finding about lost or refused data, on all nodes, until it recurs", client.Options{},
+	c = ask("dismiss CODE", "hide a finding of headcount status that is about lost or refused data, until it recurs", client.Options{},
 		func(ctx context.Context, headcount *client.Client, code []string) (any, error) {
 			if id == "" && c.Flags().Changed("node") {
 				return nil, wrongUsage("--node is empty: give a node's ID, or leave it out to dismiss the finding for all nodes")
 			}
 			return "dismissed", headcount.Dismiss(ctx, code[0], id)
 		})
-	c.Long = c.Short + "\n\nSome findings are not only hidden. Dismissing postgres-replaced has the nodes fill that database,\n" +
-		"postgres-taken has them take it over once the other cluster is silent, webhooks-held releases the webhooks,\n" +
-		"and postgres-differs begins a new check of the copy."
+	c.Long = c.Short + "\n\n" + dismissHelp
 	c.Flags().StringVar(&id, "node", "", "dismiss only the finding that concerns the node with this `ID`")
 	return c
 }

@@ -23,7 +23,7 @@ func tokenCommand() *cobra.Command {
 		roleNames          []string
 	)
 	c := &cobra.Command{
-		Use: "new", Short: "print a new token, once, and its line for security.tokens or the tokens' file",
+		Use: "new", Short: "make a token, and print it with the line to add to security.tokens or security.tokens_file",
 		Example: "  headcount token new --name app --role read,write\n" +
 			"  headcount token new --name tagger --role add            # adds and renews memberships, and nothing else\n" +
 			"  headcount token new --name prometheus --role monitor    # /metrics and headcount status: no users, no changes\n" +
@@ -56,9 +56,9 @@ func tokenCommand() *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringSliceVar(&roleNames, "role", nil, "`roles`, separated by commas: read, add, write, curate, members, monitor, operate")
-	f.StringVar(&prefix, "prefix", "", "limit it to titles that begin with this `text`")
+	f.StringVar(&prefix, "prefix", "", "limit the token to segments and audiences with names that begin with this `text`")
 	f.StringVar(&name, "name", "", "`name` of the token in the audit log (default: its first role and some digits)")
-	f.StringVar(&path, "add-to", "", "add the line to this `file` of tokens, and print only the token")
+	f.StringVar(&path, "add-to", "", "add the token's line to this `file` of tokens, and print only the token")
 	return parent("token", "make tokens for clients", c, tokenShowCommand())
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 func watchCommand() *cobra.Command {
-	return ask("watch SEGMENT", "start the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
+	return ask("watch SEGMENT", "start recording who enters and leaves a segment, for headcount changes and webhooks", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			_, err := headcount.Watch(ctx, args[0])
 			return "watched", err
@@ -20,7 +20,7 @@ func watchCommand() *cobra.Command {
 }
 
 func unwatchCommand() *cobra.Command {
-	return ask("unwatch SEGMENT", "end the feed of changes for a segment", client.Options{AttemptTimeout: changeTimeout},
+	return ask("unwatch SEGMENT", "stop recording who enters and leaves a segment", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			all, err := headcount.Watches(ctx, client.Linearizable()) // the token may lack the role read
 			if err == nil && !isWatched(all, args[0]) {
@@ -31,7 +31,7 @@ func unwatchCommand() *cobra.Command {
 }
 
 func watchesCommand() *cobra.Command {
-	return read("watches [SEGMENT]", "print the watched segments, or how many users entered and left one on each day, in UTC",
+	return read("watches [SEGMENT]", "print the watched segments, or how many users entered and left SEGMENT on each day (UTC)",
 		func(ctx context.Context, r *reading, segment []string) (any, error) {
 			if len(segment) > 0 {
 				days, err := r.headcount.ChangesPerDay(ctx, segment[0], r.options...)

@@ -118,7 +118,7 @@ func Audience(ctx context.Context, o AudienceOptions) error {
 		m.memory.report(o.Out)
 	}
 	if !o.NoWait && uint64(n) != expected.UsersCount {
-		fmt.Fprintf(o.Out, "the cluster counted %s just before: if none were written or expired meanwhile, check --dsn and run headcount verify\n",
+		fmt.Fprintf(o.Out, "the cluster counted %s just before: unless memberships were written or expired meanwhile, check --dsn and run headcount verify\n",
 			display.Counted(expected.UsersCount, "user"))
 	}
 	fmt.Fprintf(o.Out, "exported %s in %s\n", display.Counted(n, "user"), time.Since(began).Round(time.Millisecond))
@@ -299,7 +299,7 @@ func (m *members) followCluster(ctx context.Context, deadline time.Time) (expect
 		return expected, err
 	}
 	if len(forecast.Points) == 0 {
-		return expected, errors.New("the node has not told the cluster's time: check --url")
+		return expected, errors.New("the node's reply lacks the cluster's time: check --url")
 	}
 	asked := time.Now()
 	m.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(asked)/time.Second) }

@@ -51,7 +51,7 @@ func (m *memory) report(out io.Writer) {
 	if m.withheld == 0 {
 		return
 	}
-	fmt.Fprintf(out, "left out %s whom the cluster excludes, although PostgreSQL does not\n", display.Counted(m.withheld, "user"))
+	fmt.Fprintf(out, "left out %s whom PostgreSQL still lists, but the cluster excludes\n", display.Counted(m.withheld, "user"))
 	if m.unanswered {
 		fmt.Fprintln(out, "warning: POST /audience/replaced is not answered, so if a segment was replaced meanwhile, export again")
 	}

@@ -42,7 +42,7 @@ func (m *importer) tryReplacing(ctx context.Context, title string) error {
 	if err == nil || hasCode(err, errcode.NoSuchSegment) {
 		return nil
 	}
-	return interrupted(ctx, fmt.Errorf("trying a replacement before the upload: %w", err))
+	return interrupted(ctx, fmt.Errorf("testing whether a replacement is allowed, before the upload: %w", err))
 }
 
 // fillDraft writes the records that read gives. It begins no request after ctx has ended.

@@ -157,15 +157,15 @@ func (e *eraser) awaitRows(ctx context.Context) error {
 	switch {
 	case err != nil:
 		e.receipt.Postgres = RowsUnchecked
-		return fmt.Errorf("all are erased, but PostgreSQL was not checked: %w", interrupted(ctx, err))
+		return fmt.Errorf("all users are erased, but PostgreSQL was not checked: %w", interrupted(ctx, err))
 	case e.receipt.Remaining > 0:
 		e.receipt.Postgres = RowsRemain
-		return fmt.Errorf("all were erased, but PostgreSQL has rows of %s, such as %q: either they were added again, which --suppress prevents, "+
-			"or it has refused to delete them, which headcount status shows", display.Counted(e.receipt.Remaining, "user"), e.remain)
+		return fmt.Errorf("all users were erased, but PostgreSQL has rows of %s, such as %q: either they were added again, which --suppress prevents, "+
+			"or PostgreSQL has refused to delete them, which headcount status shows", display.Counted(e.receipt.Remaining, "user"), e.remain)
 	case e.receipt.Postgres == RowsGone:
-		e.say("PostgreSQL has no membership of them, %s later", time.Since(began).Round(time.Millisecond))
+		e.say("PostgreSQL has no membership of these users any more (waited %s)", time.Since(began).Round(time.Millisecond))
 	}
-	e.say("their IDs will have left the files of the nodes by %s", e.receipt.PurgedBy.Format(time.RFC3339))
+	e.say("their IDs will be purged from the nodes' disks by %s", e.receipt.PurgedBy.Format(time.RFC3339))
 	return nil
 }
 

@@ -184,7 +184,7 @@ func (m *importer) add(ctx context.Context) error {
 	case m.state.Records + m.window.filling.problems:
 		return fmt.Errorf("refused records: %d; nothing was imported", m.refused)
 	}
-	return fmt.Errorf("refused records: %d; all others are there", m.refused)
+	return fmt.Errorf("refused records: %d; all other records were imported", m.refused)
 }
 
 // interrupted shortens an error that the end of ctx has caused.

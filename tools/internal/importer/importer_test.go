@@ -234,7 +234,7 @@ func TestImportEndsMemberships(t *testing.T) {
 	var out bytes.Buffer
 	const text = "id,segment,expiry,remove\nu1,a,1830000000,\nu2,a,1830000000,\nu1,a,,true\nu3,a,,true\nu3,a,1830000000,\nu4,a,,true\n"
 	err := importer.Run(t.Context(), importer.Options{URL: server.URL, From: csvFile(text), Out: &out})
-	if err != nil || server.Memberships() != 2 || !strings.Contains(out.String(), "ended 1 membership; 2 more were not there") {
+	if err != nil || server.Memberships() != 2 || !strings.Contains(out.String(), "ended 1 membership; 2 more did not exist") {
 		t.Errorf("%v, %d memberships are there, want those of u2 and u3: %s", err, server.Memberships(), out.String())
 	}
 }

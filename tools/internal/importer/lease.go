@@ -88,7 +88,7 @@ func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upl
 		} else if !hasStatus(err, http.StatusNotFound) {
 			return nil, err
 		}
-		m.say("warning: the upload of the earlier run has ended, so this run brings back the users in its input who were erased since that began")
+		m.say("warning: the upload of the earlier run has ended, so this run brings back the users in its input who were erased since the earlier run began")
 	}
 	o := client.UploadOptions{Replace: m.o.Replace}
 	switch {
@@ -110,7 +110,7 @@ func (m *importer) awaitUpload() error {
 		return m.lease.err
 	}
 	if delay := m.lease.begunAt.Sub(m.began); delay > lateMin && !m.readsLive() {
-		m.say("warning: the cluster took %s to begin the upload, so this may undo erasures and other writes that were made in that time", delay.Round(time.Second))
+		m.say("warning: the cluster took %s to begin the upload, so the import may undo erasures and other writes that were made in that time", delay.Round(time.Second))
 	}
 	m.state.Upload = m.lease.upload.ID()
 	return m.file.save(m.state)
@@ -141,7 +141,7 @@ func (l *lease) name(ctx context.Context) error {
 // warnOfLateTitle warns if a title was named to the upload late. Call it after [lease.awaitNamed].
 func (m *importer) warnOfLateTitle() {
 	if delay := m.lease.lastAt.Sub(m.began); delay > lateMin {
-		m.say("warning: additions and removals are kept only from when a title is read, for %q after %s: import such a segment by itself, with --segment",
+		m.say("warning: the import first read the title %q after %s, so it may undo additions and removals that others made in that segment until then: import such a segment by itself, with --segment",
 			m.lease.lastTitle, delay.Round(time.Second))
 	}
 }
@@ -200,7 +200,7 @@ func (m *importer) writeAll(ctx context.Context, changes iter.Seq[client.Change]
 	result, err := m.headcount.WriteAll(ctx, changes)
 	if err == nil { // a token that may not write at all needs other advice
 		m.lease.warning.Do(func() {
-			m.say("warning: this may undo erasures and other writes that are made while it runs: upgrade all nodes, and let proxies pass /uploads (%v)", m.lease.absent)
+			m.say("warning: this command may undo erasures and other writes that are made while it runs: upgrade all nodes, and let proxies pass /uploads (%v)", m.lease.absent)
 		})
 	}
 	return result, err

@@ -47,7 +47,7 @@ func (l limits) judge(f *source.Found, replaces bool) error {
 	case (f.Remove || replaces) && l.Roles != nil && !slices.Contains(l.Roles, "write"):
 		return fmt.Errorf("the token %q may only add: use one with the role write", l.Name)
 	case !strings.HasPrefix(f.Segment, l.Prefix):
-		return fmt.Errorf("the segment %q is beyond the token %q, which is limited to titles that begin with %q", f.Segment, l.Name, l.Prefix)
+		return fmt.Errorf("the segment %q is not allowed for the token %q, which is limited to titles that begin with %q", f.Segment, l.Name, l.Prefix)
 	case replaces && slices.Contains(l.ProtectedSegments, f.Segment):
 		return fmt.Errorf("the segment %q is protected, so it cannot be replaced: leave out --replace, or take it out of write.protected_segments", f.Segment)
 	case l.areKnown() && !f.Remove && f.Expiry != client.Never && f.Expiry > client.At(time.Now())+client.UnixSeconds(l.LifetimeMax):
@@ -60,7 +60,7 @@ func (l limits) judge(f *source.Found, replaces bool) error {
 func (l limits) checkErasure(suppress time.Duration) error {
 	switch {
 	case l.Prefix != "":
-		return fmt.Errorf("the token %q is limited to some titles, and an erasure concerns all: use a token without a prefix", l.Name)
+		return fmt.Errorf("the token %q is limited to some titles, and an erasure concerns all segments: use a token without a prefix", l.Name)
 	case l.areKnown() && suppress != client.Forever && int64(suppress/time.Second) > l.LifetimeMax:
 		return fmt.Errorf("--suppress is longer than write.lifetime_max: give at most %s, or never", timeparse.FormatLength(l.LifetimeMax))
 	}

@@ -41,7 +41,7 @@ func (l *lists) add(f *source.Found) error {
 	to, place := l.byTitle[f.Segment], entryOf(f).place.String()
 	if to == nil {
 		if len(l.byTitle) == listsMax {
-			return fmt.Errorf("%s: there are more than %d segments, which no cluster holds: see with --dry-run which column is taken for the segment", place, listsMax)
+			return fmt.Errorf("%s: there are more than %d segments, which is more than a cluster can hold: check with --dry-run which column is read as the segment", place, listsMax)
 		}
 		to = &list{}
 		l.byTitle[f.Segment] = to

@@ -26,7 +26,7 @@ const askEvery = 50 * time.Millisecond
 
 var errAhead = errors.New("the copy in PostgreSQL is behind; --full-speed would not wait for it")
 
-var errQuarantined = errors.New("all is imported, but PostgreSQL has refused writes meanwhile, so lists may lack members: " +
+var errQuarantined = errors.New("all records are imported, but PostgreSQL has refused writes meanwhile, so lists may lack members: " +
 	"see the table quarantine for the cause, and release the rows as docs/POSTGRES.md says")
 
 // pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
@@ -129,17 +129,17 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 			if slices.ContainsFunc(progress.Quarantined, m.mayHaveWritten) {
 				return errQuarantined
 			}
-			m.say("PostgreSQL has all of it, %s later", time.Since(began).Round(time.Millisecond))
+			m.say("PostgreSQL has all imported records (waited %s)", time.Since(began).Round(time.Millisecond))
 			return nil
 		case client.CopyOff:
-			return errors.New("all is imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and whose nodes are all upgraded")
+			return errors.New("all records are imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and whose nodes are all upgraded")
 		case client.CopyChanging:
 			m.waits(errors.New("PostgreSQL is still emptying or replacing a large segment, of this import or of an earlier change"), 0)
 		default:
 			m.waits(fmt.Errorf("the copy in PostgreSQL is %s%s", progress.Stage, m.pace.describe()), 0)
 		}
 	}
-	return errors.New("interrupted: all is imported, and the cluster goes on copying it to PostgreSQL")
+	return errors.New("interrupted: all records are imported, and the cluster goes on copying them to PostgreSQL")
 }
 
 // mayHaveWritten reports whether refused writes may belong to this import.

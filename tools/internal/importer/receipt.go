@@ -104,7 +104,7 @@ func (e *eraser) tellErased(took time.Duration) {
 		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure, or not all nodes are upgraded", r.Uncounted)
 	}
 	if r.Uncounted > 0 && r.Excluded == 0 && e.suppress != client.Forever {
-		e.say("warning: so it is not known whether opt-outs have ended: to keep such users from being added again, run the command again with --suppress %s", record.NeverText)
+		e.say("warning: it is not known whether opt-outs have ended for those users: to keep such users from being added again, run the command again with --suppress %s", record.NeverText)
 	}
 	if r.Excluded > 0 && e.suppress != client.Forever {
 		e.say("warning: %d of them had a membership that a saved audience excludes, such as in %q, so they may enter that audience if they are added again: "+

@@ -130,7 +130,7 @@ func (m *importer) tryLimits(ctx context.Context, titles []string, latest source
 		return err
 	}
 	if _, err := m.headcount.Empty(ctx, m.unusedDraft(latest.Segment)); err != nil {
-		return interrupted(ctx, fmt.Errorf("trying to remove a temporary segment before the upload: %w", err))
+		return interrupted(ctx, fmt.Errorf("testing whether a temporary segment can be removed, before the upload: %w", err))
 	}
 	requests, done := lingering(ctx, tidyTimeout)
 	defer done()

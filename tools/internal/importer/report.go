@@ -70,7 +70,7 @@ func (m *importer) remarks() {
 		fmt.Fprintf(m.output, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
 	}
 	if m.total.Deleted+m.total.Absent > 0 {
-		fmt.Fprintf(m.output, "ended %s; %d more were not there\n", display.Counted(m.total.Deleted, "membership"), m.total.Absent)
+		fmt.Fprintf(m.output, "ended %s; %d more did not exist\n", display.Counted(m.total.Deleted, "membership"), m.total.Absent)
 	}
 	if m.total.Suppressed > 0 {
 		fmt.Fprintf(m.output, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
@@ -92,7 +92,7 @@ func (m *importer) remarks() {
 		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
 	if m.neverRefused {
-		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 say that never is too far ahead: upgrade them, or give an expiry")
+		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 refuse the expiry never as too far ahead: upgrade them, or give an expiry")
 	}
 	if m.permanent > 0 {
 		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))
@@ -102,7 +102,7 @@ func (m *importer) remarks() {
 			m.counted(int64(m.far)), m.firstFar.place, m.firstFar.Expiry.Time().Format(time.DateOnly))
 	}
 	if m.refused > importRefusedShown && m.refusals == nil {
-		fmt.Fprintf(m.output, "and %s: --refused FILE takes all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
+		fmt.Fprintf(m.output, "and %s: --refused FILE collects all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
 	}
 	m.tellLosses()
 }

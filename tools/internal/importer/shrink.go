@@ -71,9 +71,9 @@ func (m *importer) tellLosses() {
 	case m.uncounted:
 		m.say("the old and new counts were not compared, because the token lacks the role read")
 	case m.shrunk > 0:
-		m.say("warning: %s shrank by more than %d%%, such as %q from %d members to %d: if the input was cut off, import the whole; --max-shrink %[2]d%% refuses such input",
+		m.say("warning: %s shrank by more than %d%%, such as %q from %d members to %d: if the input was cut off, import the complete list; --max-shrink %[2]d%% refuses such input",
 			display.Counted(m.shrunk, "segment"), largeLoss, m.worst.title, m.worst.before, m.worst.after)
 	case m.o.DryRun && m.o.MaxShrink != nil:
-		m.say("--max-shrink was not checked, because a dry run does not ask the cluster")
+		m.say("--max-shrink was not checked, because a dry run does not compare the counts")
 	}
 }

@@ -27,7 +27,7 @@ func (m *importer) readsPipe() bool {
 func (m *importer) isStream() bool {
 	if !m.o.Stream && time.Since(m.began) > pipeMax && m.readsPipe() {
 		m.becameStream.Do(func() {
-			m.say("warning: the pipe has been open for a day, so it is taken for a stream: from now on, a record also counts if its user was erased since the import began")
+			m.say("warning: the pipe has been open for a day, so it is taken for a stream: from now on, a record is imported even if its user was erased since the import began")
 		})
 		return true
 	}

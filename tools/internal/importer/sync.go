@@ -38,7 +38,7 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 		switch count, err := m.headcount.Count(ctx, part, client.Linearizable()); {
 		case err != nil || count > 0:
 		case slices.Contains(e.Excluded(), part) && !o.RequireExclusions:
-			m.say("warning: the segment %q, which the audience names, has no members, so it excludes nobody: --require-exclusions stops at that", part)
+			m.say("warning: the segment %q, which the audience names, has no members, so it excludes nobody: --require-exclusions would stop the sync in this case", part)
 		default:
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}

@@ -18,7 +18,7 @@ func Drain(ctx context.Context, headcount *client.Client, id string, patience ti
 	for end := time.Now().Add(patience); ; time.Sleep(changeLookEvery) {
 		status, err := clusterStatus(ctx, headcount)
 		if err != nil {
-			return fmt.Errorf("%s stays marked as drained, but what it leads is not known, see headcount status: %w", id, err)
+			return fmt.Errorf("%s stays marked as drained, but it is not known whether it is still a leader, see headcount status: %w", id, err)
 		}
 		left := notHandedOver(status, id)
 		if len(left) == 0 {

@@ -51,7 +51,7 @@ func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address
 		}
 		// The cluster refuses until it has heard the new node.
 		if problem, answered := errors.AsType[*client.Problem](err); !answered || problem.Status != http.StatusConflict || time.Since(began) > changeSilentMax {
-			return fmt.Errorf("%s was added, but %s is not out: %w", id, old, err)
+			return fmt.Errorf("%s was added, but %s has not left: %w", id, old, err)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 	}
 	status, err := clusterStatus(ctx, headcount)
 	if err != nil {
-		fmt.Fprintf(progress, "%s has joined, but what it holds is not known, see headcount status: %v\n", id, err)
+		fmt.Fprintf(progress, "%s has joined, but it is not known which shards it holds, see headcount status: %v\n", id, err)
 		return nil
 	}
 	isOnIt := func(s client.ShardStatus) bool { return s.Voters == nil || slices.Contains(s.Voters, id) } // nil: it is on all
@@ -95,7 +95,7 @@ func Leave(ctx context.Context, headcount *client.Client, id string, force bool,
 	alive := slices.DeleteFunc(slices.Clone(status.Nodes), func(n client.NodeStatus) bool { return !n.Alive })
 	hasMajority := 2*len(alive) > len(status.Nodes) // without one, the cluster's refusal says more
 	if n := nodeOf(status, id); n.ID != "" && n.State != "leaving" && !n.Alive && hasMajority && !force {
-		return fmt.Errorf("%s does not answer, or has lost its data, and was not removed: if that is for good, say --force, which needs a majority of the nodes too", id)
+		return fmt.Errorf("%s does not answer, or has lost its data, and was not removed: if the node is gone for good, say --force, which still needs a majority of the nodes", id)
 	}
 	var watching sync.WaitGroup
 	defer wait.For(&watching)
@@ -148,7 +148,7 @@ func watchNode(ctx context.Context, headcount *client.Client, id string, out io.
 	for told := ""; ; time.Sleep(changeLookEvery) {
 		status, err := clusterStatus(ctx, headcount)
 		if err != nil {
-			return fmt.Errorf("the change goes on, see headcount status: %w", err)
+			return fmt.Errorf("the command has stopped waiting, but the change goes on, see headcount status: %w", err)
 		}
 		n := nodeOf(status, id)
 		if done, err := isDone(n); done || err != nil {

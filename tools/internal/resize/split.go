@@ -27,7 +27,7 @@ func Split(ctx context.Context, headcount *client.Client, total int, progress io
 	}
 	for told := ""; ; time.Sleep(changeLookEvery) {
 		if cluster, err = headcount.Cluster(ctx); err != nil {
-			return "", fmt.Errorf("the splits go on, see headcount status: %w", err)
+			return "", fmt.Errorf("the command has stopped waiting, but the splits go on, see headcount status: %w", err)
 		}
 		done := slices.DeleteFunc(cluster.Shards, func(s client.ShardStatus) bool { return s.New })
 		if len(done) >= total {

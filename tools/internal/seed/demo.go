@@ -51,7 +51,7 @@ func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
 	posted := result.Created + result.Renewed + result.Unchanged
 	switch {
 	case err != nil:
-		return fmt.Errorf("the demonstration may be written in part, and is safe to repeat: %w", err)
+		return fmt.Errorf("the demonstration data may be incomplete, and the command is safe to repeat: %w", err)
 	case len(result.Rejections) > 0:
 		return fmt.Errorf("the cluster took %s and rejected %d, the first with: %s", display.Counted(posted, "membership"), result.Rejected, result.Rejections[0].Reason)
 	}
@@ -65,7 +65,7 @@ func seedDemo(ctx context.Context, headcount *client.Client, o Options) error {
 		case problem != nil && problem.Status == http.StatusPreconditionFailed:
 			fmt.Fprintf(o.Out, "the audience %s exists, and stays as it is\n", a.Name)
 		default:
-			return fmt.Errorf("the demonstration lacks saved audiences, and is safe to repeat: %w", err)
+			return fmt.Errorf("the demonstration lacks saved audiences, and the command is safe to repeat: %w", err)
 		}
 	}
 	if refused {

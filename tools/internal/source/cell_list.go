@@ -38,7 +38,7 @@ func splitCell(cell, separators string, title func(text string, quoted bool)) (p
 		if strings.IndexByte(quotes, rest[0]) >= 0 {
 			text, after, closed := cutQuoted(rest, bracketed)
 			if closed && bracketed && hasOtherEscape(rest[:len(rest)-len(after)]) {
-				return fmt.Sprintf("its list of segments %.100q has a backslash before neither a quote nor a backslash: write the list as JSON", cell)
+				return fmt.Sprintf("its list of segments %.100q has a backslash that escapes neither a quote nor a backslash: write the list as JSON", cell)
 			}
 			if next := strings.IndexAny(after, separators); !closed || strings.TrimSpace(after[:orEnd(next, after)]) != "" {
 				return fmt.Sprintf("its list of segments %.100q has a quote that does not enclose a title", cell)

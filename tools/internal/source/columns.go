@@ -138,7 +138,7 @@ func (f *File) findColumns(names []string) (layout, error) {
 		case names[at[r]] == name:
 			twice = fmt.Errorf("the column %q is there twice, and both may be the %s: rename one of them", name, r)
 		default:
-			twice = fmt.Errorf("the columns %q and %q may both be the %s: say which is with %s", names[at[r]], name, r, f.columnsUsage())
+			twice = fmt.Errorf("the columns %q and %q may both be the %s: name the right one with %s", names[at[r]], name, r, f.columnsUsage())
 		}
 	}
 	return at, twice
@@ -184,9 +184,9 @@ func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
 	switch {
 	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
 	case hasRole && r == roleRemove, marksRecords(column):
-		return fmt.Errorf("the column %q seems to mark some records, but the users of all would go: use import --remove-if, %s", column, goOn)
+		return fmt.Errorf("the column %q seems to mark some records, but the users of all records would be removed: use import --remove-if, %s", column, goOn)
 	case f.IDsOnly && (hasRole && r == roleSegment || namesGroup.MatchString(plainName(column))):
-		return fmt.Errorf("the column %q names segments, but the users would be erased from all: use import --remove, %s", column, goOn)
+		return fmt.Errorf("the column %q names segments, but the users would be erased from all segments: use import --remove, %s", column, goOn)
 	}
 	return nil
 }

@@ -164,7 +164,7 @@ func (c *csvRows) judge(row *cut, line int) (problem string, err error) {
 			}
 		case !c.header.reads(i) && len(withoutSurplus(row.fields, len(c.header.names))) == len(c.header.names):
 		case broken:
-			problem = fmt.Sprintf("field %d goes on behind its closing quote: double the quotes within it", i+1)
+			problem = fmt.Sprintf("field %d continues after its closing quote: double the quotes within it", i+1)
 		case flaws&bareQuote != 0 && c.header.reads(i) && !c.verbatim:
 			problem = fmt.Sprintf("field %d has a quote and does not begin with one: enclose it in quotes and double those within, or say --verbatim", i+1)
 		}

@@ -167,7 +167,7 @@ func TestTheDelimiterOfAFileWithoutAHeader(t *testing.T) {
 		"auth0|1,a\n":           "[auth0|1@a] <nil>",
 		"\"1\";\"a,b\"\n":       "[1@a,b] <nil>",
 		"1,a\n2\t3,b\n4,c\n":    "[1@a 2\t3@b 4@c] <nil>",
-		"1;5,6\n2;5\n3;5,6,7\n": "[] the first line has the columns of --header both between ',' and between ';': say which it is with --delimiter",
+		"1;5,6\n2;5\n3;5,6,7\n": "[] the first line fits --header with both the delimiter ',' and the delimiter ';': say which it is with --delimiter",
 	} {
 		if got, err := read(t, headless(text, "id", "segment")); fmt.Sprint(got, " ", err) != want {
 			t.Errorf("%q: %q, %v; want %s", text, got, err, want)

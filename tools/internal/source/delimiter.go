@@ -80,7 +80,7 @@ func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
 		return 0, h, err
 	case best == '\t' || rival == 0:
 	case rivalRows > bestRows:
-		return 0, h, fmt.Errorf("the first line has the columns of --header both between %q and between %q: say which it is with --delimiter", best, rival)
+		return 0, h, fmt.Errorf("the first line fits --header with both the delimiter %q and the delimiter %q: say which it is with --delimiter", best, rival)
 	case rivalRows == bestRows:
 		f.Notes.warn(warnDelimiter, "%q is taken for the delimiter, but %q would give the same number of columns: say which it is with --delimiter", best, rival)
 	}

@@ -85,7 +85,7 @@ func mayNameUser(column string) bool {
 }
 
 func (f *File) doubtBareID(r *rawRecord, rival string) {
-	f.doubtUser(r, warnBareID, `the column "id" is taken for the user, but may be the table's own key, with the user in %.100q: say which is with %s`, rival, f.columnsUsage())
+	f.doubtUser(r, warnBareID, `the column "id" is taken for the user, but may be the table's own key, with the user in %.100q: name the user's column with %s`, rival, f.columnsUsage())
 }
 
 var anAddress = regexp.MustCompile(`^[^@\s]+@[^@\s]+\.[^@\s]+$`)

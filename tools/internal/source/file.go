@@ -119,7 +119,7 @@ func (f *File) open(text io.Reader, head []byte) (records, error) {
 	case len(begin) == 0 && format != JSON && f.Header == nil:
 		return nil, errEmptyFile
 	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
-		return nil, errors.New("line 1 stands above a JSON array, and is no JSON: remove what is around the array")
+		return nil, errors.New("line 1 stands above a JSON array, and is not JSON: remove what is around the array")
 	case format == JSON:
 		return openObjects(text, head, &objects{file: f, unread: unread{}})
 	}

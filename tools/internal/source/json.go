@@ -37,7 +37,7 @@ func (l *lines) next(r *rawRecord) error {
 		l.decode(r, bytes.TrimPrefix(l.from.Bytes(), []byte(byteOrderMark)), l.number) // files may have been joined
 		return nil
 	case errors.Is(l.from.Err(), bufio.ErrTooLong):
-		return fmt.Errorf("line %d has more than %d bytes: is it an object a line?", l.number, recordBytesMax)
+		return fmt.Errorf("line %d has more than %d bytes: does the file have one object on each line?", l.number, recordBytesMax)
 	case l.from.Err() != nil:
 		return l.from.Err()
 	}

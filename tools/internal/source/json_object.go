@@ -48,7 +48,7 @@ func (o *objects) decode(r *rawRecord, object []byte, line int) {
 // read returns why an object is no record, or "".
 func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 	if object = bytes.Trim(object, " \t\r\n"); object[0] != '{' || !json.Valid(object) {
-		err := cmp.Or(json.Unmarshal(object, new(json.RawMessage)), errors.New("it is no object"))
+		err := cmp.Or(json.Unmarshal(object, new(json.RawMessage)), errors.New("it is not a JSON object"))
 		return fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
 	}
 	o.pairs = appendPairs(o.pairs[:0], object)
@@ -67,7 +67,7 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 	r.noExpiry = o.at[roleExpiry] < 0 && o.at[roleLifetime] < 0
 	switch f := o.file; {
 	case o.at[roleID] < 0:
-		return fmt.Sprintf("it has no field with the ID, but %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
+		return fmt.Sprintf("it has no field with the ID, only the fields %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
 	case f.mayMissExpiry(o.at):
 		for i, name := range o.names {
 			if !slices.Contains(o.at[:], i) {

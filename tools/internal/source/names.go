@@ -112,7 +112,7 @@ func (f *File) doubtID(found *Found) {
 	switch surely, perhaps := placeholders[found.ID]; {
 	case found.Problem != "":
 	case surely:
-		found.refuse("its ID is a placeholder that programs write for a user without one, or the hash of such: --verbatim takes it for a name")
+		found.refuse("its ID is a placeholder that programs write for a user without one, or the hash of such a placeholder: --verbatim takes it for a name")
 	case perhaps || noValue(found.ID):
 		f.Notes.warn(warnPlaceholderID, "the ID %q may stand for no value, and is taken for a user: --where leaves such records out", found.ID)
 	case f.Notes.wants(warnListOfIDs) && mayListIDs(found.ID):
@@ -123,7 +123,7 @@ func (f *File) doubtID(found *Found) {
 // warnOfCapitals warns of an address that another list is likely to spell differently.
 func (f *File) warnOfCapitals(id string) {
 	if f.Notes.wants(warnCapitals) && strings.IndexByte(id, '@') > 0 && strings.ContainsFunc(id, unicode.IsUpper) {
-		f.Notes.warn(warnCapitals, "the address %.130q has capitals, so it is another user than in lower case, also for opt-outs and erasures: say --lower-case for all lists of addresses, or for none", id)
+		f.Notes.warn(warnCapitals, "the address %.130q has capitals, so it is a different user from the same address in lower case, also for opt-outs and erasures: say --lower-case for all lists of addresses, or for none", id)
 	}
 }
 
@@ -136,7 +136,7 @@ func (f *File) checkErased(found *Found) {
 	case mayListIDs(found.ID), strings.Trim(found.ID, ",;|") != found.ID:
 		found.refuse("its ID looks like several fields: say --delimiter, or --verbatim if it is one ID")
 	case strings.Contains(found.ID, "@") && (strings.HasSuffix(found.ID, ">") || strings.HasPrefix(found.ID, "mailto:")):
-		found.refuse("its ID has more than the address: write only that, or say --verbatim if the segments have it so")
+		found.refuse("its ID has more than the address: write only that, or say --verbatim if the cluster has the ID in this form")
 	case !strings.ContainsAny(found.ID, "@0123456789") && mayNameIDs(found.ID):
 		found.refuse("its ID looks like the name of a column: delete what stands above the names, or say --verbatim if it is an ID")
 	}

@@ -128,7 +128,7 @@ func (p *parquetRows) text(at int) string {
 
 // unfit returns why a column of this type cannot have a role, or "".
 func (f *File) unfit(cell columnar.Cell, what role) string {
-	const choose = "is a %s, so it is not the %s: say which is with --columns ID,SEGMENT,EXPIRY"
+	const choose = "is a %s, so it is not the %s: name the right column with --columns ID,SEGMENT,EXPIRY"
 	switch {
 	case cell.IsList && what != roleSegment:
 		return fmt.Sprintf("is a list, and only the segment may be one: write one %s in each row", what)
@@ -234,7 +234,7 @@ func fillFromJSON(r *rawRecord, what role, written string) {
 	})
 	switch text, isText := value.(string); {
 	case err != nil || isNested:
-		r.problem = fmt.Sprintf("its %s %.100q is no string or number of JSON: select the value that is meant when you write the file", what, written)
+		r.problem = fmt.Sprintf("its %s %.100q is not a JSON string or number: select the value that is meant when you write the file", what, written)
 	case isText && replaced([]byte(written), text):
 		r.problem = problemSurrogate
 	case isText:

@@ -49,7 +49,7 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 	}
 	for _, kind := range otherKinds {
 		if bytes.HasPrefix(begin, []byte(kind.begin)) {
-			return nil, false, fmt.Errorf("it is no text but %s", kind.what)
+			return nil, false, fmt.Errorf("it is not text but %s", kind.what)
 		}
 	}
 	halved = bytes.HasPrefix(begin, []byte("\xff\xfe")) || bytes.HasPrefix(begin, []byte("\xfe\xff"))
@@ -59,7 +59,7 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 		return nil, false, err
 	}
 	if i := bytes.IndexByte(head, 0); i >= 0 {
-		return nil, false, fmt.Errorf("line %d has a zero byte: it is no text, or UTF-16 without a byte order mark: save it as UTF-8", 1+bytes.Count(head[:i], []byte("\n")))
+		return nil, false, fmt.Errorf("line %d has a zero byte: the file is not text, or is UTF-16 without a byte order mark: save it as UTF-8", 1+bytes.Count(head[:i], []byte("\n")))
 	}
 	if bytes.IndexByte(head, '\r') >= 0 && bytes.IndexByte(head, '\n') < 0 {
 		lines := text

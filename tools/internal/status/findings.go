@@ -16,7 +16,7 @@ func Findings(status client.ClusterStatus) ([]client.Finding, error) {
 	case status.Cluster.Incarnation == "":
 		return nil, fmt.Errorf("node %s is in no cluster yet, so it cannot tell what is wrong: see its /readyz", status.AnsweredBy)
 	case status.Findings == nil:
-		return nil, fmt.Errorf("node %s is of a release without findings: upgrade it, or ask another node", status.AnsweredBy)
+		return nil, fmt.Errorf("node %s runs a release that reports no findings: upgrade it, or ask another node", status.AnsweredBy)
 	}
 	return status.Findings, nil
 }

@@ -18,7 +18,7 @@ import (
 func writePostgres(out io.Writer, status client.ClusterStatus) {
 	var rows, bytes int64
 	var oldestSeconds float64
-	state := "takes the outbox"
+	state := "receives writes"
 	var waits strings.Builder
 	told := failureInFindings(status)
 	for _, shard := range status.Shards {
@@ -30,7 +30,7 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 			failure = "it has no leader"
 		}
 		if failure != "" {
-			state = "does NOT take the outbox"
+			state = "does NOT receive writes"
 		}
 		if reason := cmp.Or(failure, shard.PostgresWait); reason != "" && (failure == "" || failure != told) {
 			fmt.Fprintf(&waits, "postgres: shard %d waits: %s\n", shard.Shard, reason)
@@ -39,7 +39,7 @@ func writePostgres(out io.Writer, status client.ClusterStatus) {
 	if !status.Postgres.Configured {
 		state = "not configured"
 	}
-	fmt.Fprintf(out, "postgres: %s: %s, %s, oldest %s; %s has flushed %s since its start, and quarantined %d\n",
+	fmt.Fprintf(out, "postgres: %s; waiting in the outbox: %s, %s, oldest %s; since it started, %s has copied %s and quarantined %d\n",
 		state, display.Counted(rows, "row"), display.Counted(bytes, "byte"), seconds(oldestSeconds), status.AnsweredBy,
 		display.Counted(status.Postgres.RowsFlushed, "row"), status.Postgres.Quarantined)
 	writeCopy(out, status.Copy)

@@ -20,6 +20,12 @@ import (
 
 const statusTimeout = 10 * time.Second
 
+// legend explains the words that a reader cannot guess. The headings themselves stay as they are, because scripts read the tables.
+const legend = `
+The incarnation is the cluster's random ID. VERSION is the protocol version. Memberships that expired by the WATERMARK have
+been freed. The outbox holds writes on their way to PostgreSQL. For the other words, see headcount status --help.
+`
+
 // Write writes a page for people, or the reply to GET /cluster, and returns at least what [Findings] needs of it.
 func Write(ctx context.Context, headcount *client.Client, asJSON bool, out io.Writer) (status client.ClusterStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -67,6 +73,7 @@ func statusPage(ctx context.Context, headcount *client.Client, page *bytes.Buffe
 	if slices.ContainsFunc(status.Nodes, mayLackRows) {
 		writeUpgradeWarning(ctx, page, headcount)
 	}
+	fmt.Fprint(page, legend)
 	return status, nil
 }
 
@@ -90,7 +97,7 @@ func statusDocument(ctx context.Context, headcount *client.Client, page *bytes.B
 
 func writeCluster(out io.Writer, status client.ClusterStatus) {
 	c := status.Cluster
-	fmt.Fprintf(out, "cluster %s (incarnation %s): %s, buckets of %s, led by %s; answered by %s\n",
+	fmt.Fprintf(out, "cluster %s (incarnation %s): %s; expiries are rounded up to %s; %s leads the cluster group; answered by %s\n",
 		c.Name, c.Incarnation, display.Counted(c.Shards, "shard"), time.Duration(c.BucketWidthSeconds)*time.Second, orNone(c.Leader), status.AnsweredBy)
 }
 
@@ -116,7 +123,7 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 	})
 	for _, n := range nodes {
 		if n.Silent {
-			fmt.Fprintf(out, "%s was not heard for cluster.replace_after: its replicas move where they can. If it is gone for good: headcount leave --force %[1]s\n", n.ID)
+			fmt.Fprintf(out, "%s has not answered for longer than cluster.replace_after, so its replicas move to other nodes where possible. If it is gone for good: headcount leave --force %[1]s\n", n.ID)
 		}
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)

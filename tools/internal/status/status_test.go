@@ -20,7 +20,7 @@ func show(t *testing.T, server *clienttest.Server) string {
 }
 
 func TestStatusIsAPageOfTables(t *testing.T) {
-	const want = `cluster headcount (incarnation 5f0c): 2 shards, buckets of 1m0s, led by n1; answered by n1
+	const want = `cluster headcount (incarnation 5f0c): 2 shards; expiries are rounded up to 1m0s; n1 leads the cluster group; answered by n1
 
 NODE  STATE    ALIVE  RELEASE  VERSION  HTTP            PEER            GOSSIP          CLOCK
 n1    member   yes    v1.2.0   2        127.0.0.1:8000  127.0.0.1:8010  127.0.0.1:8020  +0 ms
@@ -32,8 +32,11 @@ SHARD  LEADER  TERM  INDEX  MEMBERSHIPS  SEGMENTS  REPLICAS (LAG)               
 shard 1 is being made and is preparing to split and is being copied to n3 and leaves n1
 
 tick: schedule "0 0 * * *" in UTC, last 2022-06-14 00:00:00Z, next 2022-06-15 00:00:00Z
-postgres: does NOT take the outbox: 16 rows, 6144 bytes, oldest 2.5 s; n1 has flushed 12345 rows since its start, and quarantined 0
+postgres: does NOT receive writes; waiting in the outbox: 16 rows, 6144 bytes, oldest 2.5 s; since it started, n1 has copied 12345 rows and quarantined 0
 postgres: shard 1 waits: connection refused
+
+The incarnation is the cluster's random ID. VERSION is the protocol version. Memberships that expired by the WATERMARK have
+been freed. The outbox holds writes on their way to PostgreSQL. For the other words, see headcount status --help.
 `
 	if got := show(t, clienttest.New(t)); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
@@ -53,7 +56,7 @@ func TestStatusShowsWhatIsWrong(t *testing.T) {
 	}
 	server.SetCluster(sick)
 	page := show(t, server)
-	for _, sign := range []string{"1 shard, ", "led by NOBODY", "1 row, 0 bytes", "DIFFER", "postgres: does NOT take the outbox", "shard 0 waits: it has no leader", "never", "warning: the clock of n1"} {
+	for _, sign := range []string{"1 shard; ", "NOBODY leads the cluster group", "1 row, 0 bytes", "DIFFER", "postgres: does NOT receive writes", "shard 0 waits: it has no leader", "never", "warning: the clock of n1"} {
 		if !strings.Contains(page, sign) {
 			t.Errorf("%q is missing in:\n%s", sign, page)
 		}
@@ -97,7 +100,7 @@ func TestStatusSaysWhenTheCopyWillHaveCaughtUp(t *testing.T) {
 			Shards: []client.ShardStatus{{Shard: 1, Leader: "n1", PostgresWait: "shard 0 must first copy"}},
 		})
 		page := show(t, server)
-		for _, sign := range []string{"postgres: takes the outbox", "postgres: the copy " + want, "shard 1 waits: shard 0 must first copy"} {
+		for _, sign := range []string{"postgres: receives writes", "postgres: the copy " + want, "shard 1 waits: shard 0 must first copy"} {
 			if !strings.Contains(page, sign) {
 				t.Errorf("%q is missing in:\n%s", sign, page)
 			}

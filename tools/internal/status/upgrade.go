@@ -33,7 +33,7 @@ func writeUpgradeWarning(ctx context.Context, out io.Writer, headcount *client.C
 	used, budget := sums["headcount_shard_used_bytes"], sums["headcount_memory_budget_bytes"]
 	if budget > 0 && used*rowsGrowthMax > budget {
 		fmt.Fprintf(out, "warning: an upgrade may fill the memory of the node that answered, and the cluster would then refuse new memberships. "+
-			"They take %.0f%% of its budget, and up to 50%% more in this release. Raise the memory limit until they take at most "+
+			"Its memberships take %.0f%% of its budget, and up to 50%% more in this release. Raise the memory limit until they take at most "+
 			"two thirds, and check each node by its own URL\n",
 			100*used/budget)
 	}

@@ -44,7 +44,7 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 		return errors.New("PostgreSQL has got another gap meanwhile, which stays open: run this again")
 	}
 	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", display.Counted(closed, "gap"))
-	fmt.Fprintln(v.o.Out, "warning: suppressions cannot be compared, so repeat those that the gap may have had, and each headcount unsuppress. "+
+	fmt.Fprintln(v.o.Out, "warning: suppressions cannot be compared, so repeat every suppression and every headcount unsuppress that may have been lost in the gap. "+
 		"Otherwise a resync suppresses and erases such a user again, and a restore may lack a suppression")
 	return nil
 }

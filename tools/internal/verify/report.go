@@ -21,7 +21,7 @@ func report(out io.Writer, r compare.Result) error {
 	}
 	different, undecided := len(r.Titles(compare.Different)), len(r.Titles(compare.Undecided))
 	fmt.Fprintf(out, "%s with %s at %s: %d equal, %d different, %d not decided\n",
-		display.Counted(len(r.Segments), "segment"), display.Counted(total, "user"), until(r.At), len(r.Segments)-undecided-different, different, undecided)
+		display.Counted(len(r.Segments), "segment"), display.Counted(total, "membership"), until(r.At), len(r.Segments)-undecided-different, different, undecided)
 	if undecided+different > 0 {
 		showSegments(out, r)
 	}
@@ -32,7 +32,7 @@ func report(out io.Writer, r compare.Result) error {
 	case different > 0:
 		return fmt.Errorf("%w in %s", ErrDifferent, display.Counted(different, "segment"))
 	case undecided > 0:
-		return fmt.Errorf("%s %w: writes do not stop, or PostgreSQL does not catch up; stop them, or give a longer --wait", display.Counted(undecided, "segment"), ErrUndecided)
+		return fmt.Errorf("%s %w: writes do not stop, or PostgreSQL does not catch up; stop the writes, or give a longer --wait", display.Counted(undecided, "segment"), ErrUndecided)
 	}
 	return nil
 }

@@ -50,7 +50,7 @@ func newOtherTable(ctx context.Context, table *source.Table, database *pgx.Conn)
 // close ends the query of the pages, and tells of the rows that were not compared.
 func (t *otherTable) close(out io.Writer) {
 	if t.stop(); t.refused > 0 {
-		fmt.Fprintf(out, "note: passed over %s with a NULL or an expiry that cannot be read\n", display.Counted(t.refused, "row"))
+		fmt.Fprintf(out, "note: skipped %s with a NULL or an expiry that cannot be read\n", display.Counted(t.refused, "row"))
 	}
 }
 

@@ -49,7 +49,7 @@ type Options struct {
 // The error matches [ErrDifferent] or [ErrUndecided], or says why it could not compare.
 func Run(ctx context.Context, o Options) error {
 	if o.CloseGaps && (o.CountsOnly || o.Query != "") {
-		return errors.New("closing a gap takes all rows of the copy: leave out --counts and --query")
+		return errors.New("--close-gaps must compare all rows of the copy: leave out --counts and --query")
 	}
 	headcount, err := o.As.Dial(o.URL, client.Options{RetriesMax: dial.RetriesMax})
 	if err != nil {

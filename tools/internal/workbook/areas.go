@@ -39,7 +39,7 @@ func areaOf(name string) (first, last position, err error) {
 	a, okA := positionOf(from)
 	b, okB := positionOf(to)
 	if !okA || !okB || a.row == 0 || b.row == 0 {
-		return a, b, damaged(fmt.Errorf("%.40q is no area of cells", name))
+		return a, b, damaged(fmt.Errorf("%.40q is not a range of cells", name))
 	}
 	return position{min(a.row, b.row), min(a.column, b.column)}, position{max(a.row, b.row), max(a.column, b.column)}, nil
 }

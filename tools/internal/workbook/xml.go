@@ -78,7 +78,7 @@ func (b *book) open(name string) (*document, error) {
 	d.decoder = xml.NewDecoder(&d.input)
 	d.decoder.CharsetReader = func(label string, decoded io.Reader) (io.Reader, error) {
 		if !strings.HasPrefix(strings.ToLower(label), "utf-16") {
-			return nil, errors.New("a workbook is in UTF-8 or UTF-16")
+			return nil, errors.New("a workbook must be in UTF-8 or UTF-16")
 		}
 		return decoded, nil
 	}
