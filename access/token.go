@@ -42,12 +42,12 @@ func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is no role: write read, add, write, curate, members, monitor or operate", name)
+			return 0, fmt.Errorf("%.40q is not a role: write read, add, write, curate, members, monitor or operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("there is no role: write read, add, write, curate, members, monitor or operate")
+		return 0, errors.New("no role is given: write read, add, write, curate, members, monitor or operate")
 	}
 	return roles, nil
 }
@@ -71,7 +71,7 @@ func ParseHash(text string) (Hash, error) {
 	digits, ok := strings.CutPrefix(text, "sha256:")
 	hash, err := hex.DecodeString(digits)
 	if !ok || err != nil || len(hash) != sha256.Size {
-		return Hash{}, errors.New("is not sha256: and 64 hexadecimal digits: take the line that headcount token new prints, not the token")
+		return Hash{}, errors.New("must be sha256: followed by 64 hexadecimal digits: take the line that headcount token new prints, not the token")
 	}
 	return Hash(hash), nil
 }

@@ -90,7 +90,7 @@ func (x *exchange) admit() bool {
 		return false
 	case verdict == connOutdated && !route.open:
 		x.ctx.SetConnectionClose()
-		x.problem(problem.NotApplied, "the authorities of clients have changed since this connection was made: repeat the request on a new one")
+		x.problem(problem.NotApplied, "the certificate authorities for clients have changed since this connection was opened: repeat the request on a new connection")
 		return false
 	}
 	if !x.admitBrowser(policy) {
@@ -104,16 +104,16 @@ func (x *exchange) admit() bool {
 	case verdict != connAdmitted:
 		x.problem(problem.Forbidden, "this node requires a client certificate: headcount cert client makes one")
 	case x.who == nil && len(authorization) == 0:
-		x.problem(problem.Unauthorized, "there is no token: send Authorization: Bearer and a token, or set HEADCOUNT_TOKEN for commands")
+		x.problem(problem.Unauthorized, "the request has no token: send the header Authorization: Bearer TOKEN, or set HEADCOUNT_TOKEN for commands")
 	case x.who == nil:
-		x.problem(problem.Unauthorized, "this node does not know the token: send Authorization: Bearer and one whose hash is in its files")
+		x.problem(problem.Unauthorized, "this node does not know the token: send the header Authorization: Bearer TOKEN, with a token whose hash is in the node's cluster.yml or tokens file")
 	case x.who == access.Anybody && route.role == access.Members:
-		x.problem(problem.Forbidden, "member lists are off, and so is the feed of changes, because IDs are personal data: use tokens and the role members, or set http.member_lists: true to let everybody read them")
+		x.problem(problem.Forbidden, "member lists are off, and so is the feed of changes, because user IDs are personal data: set up tokens and use one with the role members, or set http.member_lists: true to let everybody read them")
 	case x.who.Roles&route.role == 0:
 		roles := strings.ReplaceAll(route.role.String(), ", ", " or ")
-		x.problem(problem.Forbidden, fmt.Sprintf("the token %q lacks the role %s: use another", x.who.Name, roles))
+		x.problem(problem.Forbidden, fmt.Sprintf("the token %q lacks the role %s: use another token", x.who.Name, roles))
 	case route.global && x.who.Prefix != "":
-		x.problem(problem.Forbidden, problem.ReasonPrefix(x.who)+", and this concerns all segments: use a token without a prefix")
+		x.problem(problem.Forbidden, problem.ReasonPrefix(x.who)+", and this request concerns all segments: use a token without a prefix")
 	default:
 		x.grant = grant{x.server, policy, authorization, x.who, route.role}
 		x.body.Grant = &x.grant
@@ -228,9 +228,9 @@ func (g *grant) Check() error {
 	}
 	switch who := policy.find(g.authorization); {
 	case who == nil:
-		return &body.Revoked{Kind: problem.Unauthorized, Why: "this node has ceased to accept the token during the request"}
+		return &body.Revoked{Kind: problem.Unauthorized, Why: "the token was revoked during the request"}
 	case who.Roles&g.role == 0 || !strings.HasPrefix(g.who.Prefix, who.Prefix):
-		return &body.Revoked{Kind: problem.Forbidden, Why: "the token has lost a role or titles during the request"}
+		return &body.Revoked{Kind: problem.Forbidden, Why: "the token lost a role, or its prefix changed, during the request"}
 	}
 	g.policy = policy
 	return nil

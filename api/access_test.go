@@ -144,7 +144,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 				status, words := 403, "lacks the role"
 				switch name {
 				case "none", "wrong":
-					status, words = 401, "send Authorization: Bearer"
+					status, words = 401, "send the header Authorization: Bearer"
 				case "ads":
 					words = `begin with "ads-"`
 				case "add":

@@ -57,7 +57,7 @@ const (
 
 // errOverloaded refuses a bulk request that has waited too long. Its Retry-After is no longer than the waiting requests take, so
 // that the node stays busy.
-var errOverloaded = &node.NotApplied{Reason: "more bulk requests arrive than this node can write, and this one has not begun: repeat it", RetryAfter: slotWaitMax}
+var errOverloaded = &node.NotApplied{Reason: "more bulk requests arrive than this node can write, so this request was not started: repeat it", RetryAfter: slotWaitMax}
 
 var errStalled = &node.NotApplied{Reason: "the write queue has had no room for ten seconds", RetryAfter: time.Second}
 

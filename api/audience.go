@@ -20,7 +20,7 @@ const rankingLimitDefault = 20
 
 const (
 	reasonNoExpression = "q is missing: give an expression, such as q=sports+AND+NOT+optout"
-	reasonAudienceKey  = "there is an unknown key: give only q in the body, and other parameters in the URL"
+	reasonAudienceKey  = "the only key of the body is q, and other parameters belong in the URL"
 )
 
 // getAudienceCount answers with how many users an expression describes.
@@ -60,7 +60,7 @@ func (x *exchange) audience(rank bool) (e audience.Expr, counted node.Audience, 
 }
 
 func (x *exchange) mayScan() bool {
-	return x.offered(x.server.audiences) && x.checkAt("an audience can be counted now or later")
+	return x.offered(x.server.audiences) && x.checkAt("an audience can be counted only for the present or a future time")
 }
 
 // scan counts an expression, or refuses the request. That may take a while, so it ends when the client disconnects.

@@ -30,7 +30,7 @@ func (x *exchange) admitBrowser(policy *Policy) bool {
 	case foreign:
 		x.problem(problem.Forbidden, "the request comes from a page of another site: to allow that, add its origin to http.origins")
 	case policy.Tokens == nil && isBrowser(header) && x.isRebound(policy):
-		x.problem(problem.Forbidden, "a browser asks this node on loopback under another name: use localhost, or add that origin to http.origins")
+		x.problem(problem.Forbidden, "this node listens on loopback, but the browser has used another host name: use localhost, or add that origin to http.origins")
 	default:
 		return true
 	}

@@ -49,7 +49,7 @@ func TestNDJSONCountsEachRecord(t *testing.T) {
 		`{"record":5,"reason":"segment must be a string in double quotes (at byte 22)","code":"bad-segment"},` +
 		`{"record":6,"reason":"this is not a JSON object: send one in braces (at byte 1)","code":"malformed"},` +
 		`{"record":7,"reason":"` + decode.ReasonRecordLong + `","code":"malformed"},` +
-		`{"record":8,"reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise) (at byte 48)","code":"expiry-too-far"}]}`
+		`{"record":8,"reason":"expiredSegment is too far ahead: give Unix seconds, not milliseconds, within the longest lifetime (write.lifetime_max, 400 days by default) (at byte 48)","code":"expiry-too-far"}]}`
 	if got.status != 200 || got.body != want {
 		t.Errorf("%v\nwant %s", got, want)
 	}

@@ -26,7 +26,7 @@ func (x *exchange) postCensus() {
 		}
 		return ""
 	}
-	if !x.readFields("there is an unknown key: the only key is cursors, written exactly so", decode.Text("cursors", new(string), parse)) || !x.offered(x.server.checking) {
+	if !x.readFields("the only key is cursors", decode.Text("cursors", new(string), parse)) || !x.offered(x.server.checking) {
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())

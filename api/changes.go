@@ -43,7 +43,7 @@ func (x *exchange) getChanges() {
 		x.failure(err, problem.Internal)
 	case retired && q.Wait > 0 && len(page.Changes) == 0 && !page.More:
 		// The node waits no more, so with empty pages its readers would spin until the port closes.
-		x.problem(problem.Busy, "this node is stopping, and waits for no events: ask another one")
+		x.problem(problem.Busy, "this node is stopping, so it cannot wait for events: ask another node")
 	case whole:
 		watching := x.server.watching // the stream outlives the exchange
 		x.guardIDs()
@@ -112,7 +112,7 @@ func (x *exchange) getWatch() {
 	}
 	i := slices.IndexFunc(watches, func(w feed.Watch) bool { return w.Title == title })
 	if i < 0 {
-		x.problem(problem.NotFound, "the segment is not watched: headcount watch, or a PUT to this path, starts that")
+		x.problem(problem.NotFound, "the segment is not watched: start a watch with headcount watch, or with a PUT to this path")
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())

@@ -17,12 +17,12 @@ const (
 	nodeIDBytesMax  = 64
 	addressBytesMax = 300 // a host name of 253 bytes, a colon and a port
 
-	reasonJoinKey    = "there is an unknown key: the keys are id and address, written exactly so"
-	reasonIDKey      = "there is an unknown key: the only key is id, written exactly so"
-	reasonSettingKey = "there is an unknown key: give key and value, written exactly so"
-	reasonDismissKey = "there is an unknown key: the keys are code and node, written exactly so"
-	reasonNodeID     = "must be 1 to 64 of a-z A-Z 0-9 . _ - and neither . nor .. : give the id of the node's own configuration"
-	reasonShards     = `say how many shards the cluster is to have, like {"shards":4}`
+	reasonJoinKey    = "the keys are id and address"
+	reasonIDKey      = "the only key is id"
+	reasonSettingKey = "the keys are key and value"
+	reasonDismissKey = "the keys are code and node"
+	reasonNodeID     = "must be 1 to 64 letters, digits, dots, underscores or hyphens, and not just one or two dots: give the ID that the node was started with"
+	reasonShards     = `give the number of shards that the cluster should have, such as {"shards":4}`
 	reasonAddress    = "must be host:port, with a port from 1 to 65535: give the node's peer address"
 )
 
@@ -138,7 +138,7 @@ func checkAddress(address []byte) (reason string) {
 	return ""
 }
 
-const reasonForce = `the body is {}, or {"force":true} to go on although PostgreSQL does not look like a whole copy; with "dryRun":true, nothing is changed`
+const reasonForce = `the body must be {}, or {"force":true} to resync even if the copy in PostgreSQL looks incomplete; add "dryRun":true to compare without changing anything`
 
 // postResync streams the progress of a run, which ends if the client goes away.
 func (x *exchange) postResync() {

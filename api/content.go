@@ -25,7 +25,7 @@ func (x *exchange) openBody(limit int) bool {
 		return x.hold(body.Zstd)
 	default:
 		x.ctx.Response.Header.Set(fasthttp.HeaderAcceptEncoding, "gzip, zstd")
-		x.problem(problem.MediaType, "this Content-Encoding is not read here: use gzip, zstd or none")
+		x.problem(problem.MediaType, "the Content-Encoding "+decode.Quote(encoding)+" is not supported: use gzip or zstd, or leave the header out")
 		return false
 	}
 }
@@ -43,8 +43,8 @@ func (x *exchange) hold(inflate body.Inflate) bool {
 }
 
 // readFields reads a small body by [decode.Object], or refuses the request.
-func (x *exchange) readFields(unknown string, fields ...decode.Field) bool {
-	return x.readText(x.server.options.BodyBytesMax) && x.faultless(decode.Object(x.text, unknown, fields...))
+func (x *exchange) readFields(advice string, fields ...decode.Field) bool {
+	return x.readText(x.server.options.BodyBytesMax) && x.faultless(decode.Object(x.text, advice, fields...))
 }
 
 func (x *exchange) readText(limit int) bool {
@@ -80,7 +80,7 @@ func (x *exchange) readQuestion() bool {
 	length := header.ContentLength()
 	if length == -1 || length > x.server.options.BodyBytesMax || len(header.Peek(fasthttp.HeaderContentEncoding)) > 0 {
 		if x.asking = x.server.admission.questions.Take(1, waitMax); !x.asking {
-			x.problem(problem.Busy, "too many large lookups or expressions are being answered at once: ask again, or another node")
+			x.problem(problem.Busy, "too many large lookups or expressions are being answered at once: try again, or ask another node")
 			return false
 		}
 	}

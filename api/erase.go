@@ -75,7 +75,7 @@ func (x *exchange) postRemains() {
 // postUnsuppress lifts a suppression. It lies under /cluster, which operators keep from clients.
 func (x *exchange) postUnsuppress() {
 	var id string
-	if !x.readFields("there is an unknown key: give ID, written exactly so", decode.Name("ID", &id)) || !x.isTimely() {
+	if !x.readFields("the only key is ID", decode.Name("ID", &id)) || !x.isTimely() {
 		return
 	}
 	status, at, err := x.server.service.Write(fsm.Record{Op: fsm.OpUnsuppress, ID: []byte(id)})
@@ -139,7 +139,7 @@ func (x *exchange) replyErasedInPart(erased, all int, refusal fsm.Status, err er
 	if kind.Status == http.StatusServiceUnavailable { // 503 would promise that nobody was erased
 		kind = problem.Partly
 	}
-	detail = fmt.Sprintf("%d of the %d users were erased, and all may be sent again; about one of the others: %s", erased, all, detail)
+	detail = fmt.Sprintf("%d of the %d users were erased, and it is safe to send all of them again; one of the others failed with: %s", erased, all, detail)
 	x.problemWith(kind, detail, retryAfter, encode.Number(nil, `,"erased":`, int64(erased)))
 }
 
@@ -153,7 +153,7 @@ func (x *exchange) exclusionWarning(users []erasedUser) warning {
 		if name := x.excluding(user.Excluded); name != "" {
 			audience = fmt.Sprintf("the saved audience %q", name)
 		}
-		return warning{fmt.Sprintf("this has ended a membership in %q, which %s excludes, so a user who is added again may enter that audience: "+
+		return warning{fmt.Sprintf("the erasure has ended a membership in %q, which %s excludes, so a user who is added again may enter that audience: "+
 			"repeat the erasure with a suppression that never ends", user.Excluded, audience), true}
 	}
 	return warning{}

@@ -70,8 +70,8 @@ func TestForecast(t *testing.T) {
 	}
 	for target, want := range map[string]string{
 		"until=1759999994":                   "until is in the past: GET /segments/{title}/history",
-		"until=1760001000&step=1":            "would have 1001 points, and may have 1000: use a step of at least 2s",
-		"until=1762592000&step=1m":           "would have 43201 points, and may have 1000: use a step of at least 2593s",
+		"until=1760001000&step=1":            "would have 1001 points, but the limit is 1000: use a step of at least 2s",
+		"until=1762592000&step=1m":           "would have 43201 points, but the limit is 1000: use a step of at least 2593s",
 		"until=9999-12-31T23:59:59Z":         "use a step of at least",
 		"until=9999-12-31T23:59:59Z&step=1s": "use a step of at least",
 	} {
@@ -173,7 +173,7 @@ func TestOverlap(t *testing.T) {
 		"?titles=a,%ff":                         "not valid UTF-8",
 		"?titles=a," + strings.Repeat("b", 129): "longer than 128 bytes",
 		"?titles=a,b&consistency=local&consistency=local": "given twice",
-		"?title=a&title=b": "the path knows titles, consistency and max_age",
+		"?title=a&title=b": "this path takes titles, consistency and max_age",
 	} {
 		got := s.do(t, "GET", "/segments/overlap"+target, "")
 		if p := got.problem(t, 400); !strings.Contains(p.Detail, want) {

@@ -38,7 +38,7 @@ func (x *exchange) checkAge(users ...[]byte) bool {
 	if !x.asked.Has(query.MaxAge) || seconds <= x.asked.MaxAge {
 		return true
 	}
-	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another one, or allow a larger max_age while a shard is down", seconds))
+	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another node, or allow a larger max_age while a shard is down", seconds))
 	return false
 }
 

@@ -32,14 +32,14 @@ func (x *exchange) postReplace() {
 		x.replaceFromUpload(title)
 		return
 	}
-	if !ok || !x.readFields("there is an unknown key: give with, written exactly so", decode.Name("with", &other)) {
+	if !ok || !x.readFields(`the only key is "with"`, decode.Name("with", &other)) {
 		return
 	}
 	switch with := []byte(other); {
 	case record.CheckUse(title, false) != "":
 		x.problem(problem.BadRequest, "the segment in the path "+record.ReasonNameDots)
 	case bytes.Equal(with, title):
-		x.problem(problem.BadRequest, "with is the segment itself: write the new list under another title first")
+		x.problem(problem.BadRequest, `"with" names the segment that is to be replaced: write the new list under another title first`)
 	case x.covers(with) && x.isTimely():
 		x.subject = string(title)
 		x.auditCount("users", title)

@@ -18,7 +18,7 @@ const (
 	lookupReplyBytesMax = 16 << 20 // what the Go client accepts
 )
 
-const reasonLookupLarge = "these users are in so many segments that the reply would be larger than 16 MiB: ask for fewer at once"
+const reasonLookupLarge = "these users are in so many segments that the reply would be larger than 16 MiB: ask for fewer users at once"
 
 // getUser answers with the memberships of one user.
 func (x *exchange) getUser() {
@@ -81,7 +81,7 @@ func (x *exchange) postLookup() {
 		return
 	}
 	if x.lookingUp = x.server.admission.lookups.Take(1, waitMax); !x.lookingUp {
-		x.problem(problem.Busy, "too many lookups of many users are being answered at once: ask again, or another node")
+		x.problem(problem.Busy, "too many lookups of many users are being answered at once: try again, or ask another node")
 		return
 	}
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())

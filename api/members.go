@@ -25,7 +25,7 @@ const (
 	headerCopyDiffers = "Headcount-Copy-Differs"
 )
 
-const reasonDownloadHTTP10 = "HTTP/1.0 cannot tell a download that broke off from a whole one: " +
+const reasonDownloadHTTP10 = "with HTTP/1.0, a client cannot tell an incomplete download from a complete one: " +
 	"use HTTP/1.1, also from a proxy to the node (nginx: proxy_http_version 1.1), or read pages of JSON"
 
 // downloads are the values of format that stream a whole list.

@@ -28,6 +28,6 @@ func (x *exchange) isPathIntact() bool {
 	if slash := []byte("/"); slices.EqualFunc(bytes.Split(sent, slash), bytes.Split(arrived, slash), isSamePart) {
 		return true
 	}
-	x.problem(problem.BadRequest.WithCode(errcode.PathChanged), "a proxy has changed the path, so nothing was done: have it pass paths on as they are, as nginx does if proxy_pass has no path")
+	x.problem(problem.BadRequest.WithCode(errcode.PathChanged), "a proxy has changed the path, so nothing was done: configure the proxy to pass paths on unchanged, as nginx does if proxy_pass has no path")
 	return false
 }

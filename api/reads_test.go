@@ -138,7 +138,7 @@ func TestReadsThatFailSayWhy(t *testing.T) {
 		{&node.NotApplied{Reason: "shard 3 has no leader"}, 503, "no leader"},
 		{&node.Busy{Reason: "two overlaps already"}, 503, "two overlaps"},
 		{&node.Invalid{Reason: "there is no shard 40"}, 400, "no shard 40"},
-		{&node.NotFound{}, 404, "no such thing"},
+		{&node.NotFound{}, 404, "Not found"},
 		{errors.New("secret"), 500, "the node's log says more"},
 	}
 	for _, c := range cases {
@@ -164,8 +164,8 @@ func TestNodes(t *testing.T) {
 		{"/cluster/join", `{"id":"n4","address":"10.0.0.4:7000"}`, 200, `{"status":"joined"}`},
 		{"/cluster/join", `{"address":"[::1]:1","id":"n5"}`, 200, `{"status":"joined"}`},
 		{"/cluster/join", `{"id":"n6","address":"node-6.example:65535"}`, 200, `{"status":"joined"}`},
-		{"/cluster/join", `{"id":"n 7","address":"10.0.0.7:7000"}`, 400, `"detail":"id must be 1 to 64 of a-z A-Z 0-9 . _ -`},
-		{"/cluster/join", `{"id":"..","address":"10.0.0.7:7000"}`, 400, `neither . nor ..`},
+		{"/cluster/join", `{"id":"n 7","address":"10.0.0.7:7000"}`, 400, `"detail":"id must be 1 to 64 letters, digits, dots`},
+		{"/cluster/join", `{"id":"..","address":"10.0.0.7:7000"}`, 400, `not just one or two dots`},
 		{"/cluster/join", `{"id":"` + strings.Repeat("n", 65) + `","address":"10.0.0.7:7000"}`, 400, `1 to 64`},
 		{"/cluster/join", `{"id":"n/7","address":"nowhere"}`, 400, `"detail":"id must`},
 		{"/cluster/leave", `{"id":"n 7"}`, 404, `not in the cluster`},

@@ -250,10 +250,10 @@ func (r *route) match(parts [][]byte, params *[routeParamsMax][]byte) bool {
 }
 
 func (x *exchange) replyUnknownPath() {
-	x.problem(problem.NotFound, "there is no such path: GET /openapi.json lists them. None ends with a slash, and a slash in a name is written %2F")
+	x.problem(problem.NotFound, "there is no such path: GET /openapi.json lists all paths. No path ends with a slash, and a slash in a name is written %2F")
 }
 
 func (x *exchange) replyUnknownMethod() {
 	x.ctx.Response.Header.Set(fasthttp.HeaderAllow, x.allow)
-	x.problem(problem.Method, "the path does not know this method: use "+x.allow)
+	x.problem(problem.Method, "this path does not allow the method: use "+x.allow)
 }

@@ -21,7 +21,7 @@ import (
 const changeAttemptsMax = 16
 
 const (
-	reasonSavedKey     = "there is an unknown key: the keys are q and description, written exactly so"
+	reasonSavedKey     = "the keys are q and description"
 	reasonSavedUnknown = "no saved audience has this name: GET /audiences lists them"
 )
 
@@ -128,7 +128,7 @@ func (x *exchange) mayChange(a *saved.Audience) (revision uint64, ok bool) {
 	case len(header.PeekAll(fasthttp.HeaderIfMatch)) > 0 && !names(fasthttp.HeaderIfMatch):
 		x.problem(problem.Precondition, "nothing was changed, because the audience was edited or deleted since it had that ETag: read it again")
 	case names(fasthttp.HeaderIfNoneMatch):
-		x.problem(problem.Precondition, "nothing was changed, because an audience has this name already: choose another, or replace that one")
+		x.problem(problem.Precondition, "nothing was changed, because an audience has this name already: choose another, or replace the existing audience")
 	default:
 		return revision, true
 	}

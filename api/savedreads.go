@@ -37,7 +37,7 @@ func (x *exchange) getUserAudiences() {
 // postUserAudiences is getUserAudiences with the ID in the body, which proxies do not log.
 func (x *exchange) postUserAudiences() {
 	var id string
-	if x.readFields("there is an unknown key: give ID, written exactly so", decode.Name("ID", &id)) {
+	if x.readFields("the only key is ID", decode.Name("ID", &id)) {
 		x.replyUserAudiences([]byte(id))
 	}
 }

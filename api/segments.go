@@ -19,7 +19,7 @@ import (
 // as they will be at an instant if nobody renews.
 func (x *exchange) getCounts() {
 	ahead := x.asked.Has(query.At)
-	if !x.checkAt("GET /segments/{title}/history has the counts kept at ticks") {
+	if !x.checkAt("GET /segments/{title}/history has past counts") {
 		return
 	}
 	counts, err := x.counts(ahead)

@@ -177,12 +177,12 @@ func (s *Server) Shutdown(ctx context.Context) error {
 // refuseMalformed answers what fasthttp could not read as a request. The connection
 // is closed afterwards.
 func (s *Server) refuseMalformed(ctx *fasthttp.RequestCtx, err error) {
-	kind, detail := problem.BadRequest, "this is not a request of HTTP/1.1: correct the request line or the headers"
+	kind, detail := problem.BadRequest, "the request is not valid HTTP/1.1: correct the request line or the headers"
 	var small *fasthttp.ErrSmallBuffer
 	var timeout net.Error
 	switch {
 	case errors.As(err, &small):
-		kind, detail = problem.HeaderTooLarge, "the request line and the headers are larger than 8 KiB: send less"
+		kind, detail = problem.HeaderTooLarge, "the request line and the headers are larger than 8 KiB: shorten the URL or the headers"
 	case errors.As(err, &timeout) && timeout.Timeout():
 		kind, detail = problem.Timeout, "the request did not arrive in time: send it faster"
 	}

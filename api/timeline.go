@@ -44,7 +44,7 @@ func (x *exchange) period() (from, to int64, ok bool) {
 		to = x.asked.To
 	}
 	if from > to {
-		x.problem(problem.BadRequest, "from is after to: exchange them")
+		x.problem(problem.BadRequest, `the time in "from" is after the time in "to": swap them`)
 	}
 	return from, to, from <= to
 }

@@ -22,7 +22,7 @@ const targetsMax = 1000
 func (x *exchange) postUploads() {
 	var kind, length string
 	var titles []string
-	if !x.offered(x.server.uploading) || !x.readTargets("there is an unknown key: give kind, and perhaps segments and lease",
+	if !x.offered(x.server.uploading) || !x.readTargets("the keys are kind, and optionally segments and lease",
 		decode.Text("kind", &kind, nil), decode.Text("lease", &length, nil).Optional(), decode.Names("segments", targetsMax, &titles).Optional()) {
 		return
 	}
@@ -44,7 +44,7 @@ func (x *exchange) postUploads() {
 func (x *exchange) postUpload() {
 	var titles []string
 	id, ok := x.uploadID()
-	if ok && x.readTargets("there is an unknown key: give segments, or {}", decode.Names("segments", targetsMax, &titles).Optional()) && x.mayTarget(id, titles) {
+	if ok && x.readTargets("the only key is segments, which is optional", decode.Names("segments", targetsMax, &titles).Optional()) && x.mayTarget(id, titles) {
 		x.replyUpload(id, x.server.uploading.RenewUpload(id, titles))
 	}
 }
@@ -70,7 +70,7 @@ func (x *exchange) postUploadEnd() {
 
 // replaceFromUpload replaces a segment with what the upload of the query has written to it.
 func (x *exchange) replaceFromUpload(title []byte) {
-	const usage = `give {"memberships":N}, with the number that this upload has had acknowledged in all its segments`
+	const usage = `give {"memberships":N}, where N is how many memberships the cluster has acknowledged for this upload, in all its segments`
 	var sent uint64
 	take := func(literal string) bool {
 		var err error
@@ -98,7 +98,7 @@ func (x *exchange) mayUpload() bool {
 		return false
 	}
 	if x.asked.Upload.Replaces() && x.asked.Has(query.OrderBy) {
-		x.problem(problem.BadRequest, "an upload that replaces takes no order_by")
+		x.problem(problem.BadRequest, "order_by cannot be used with an upload of the kind replace")
 		return false
 	}
 	return x.asked.Upload == 0 || x.offered(x.server.uploading)
@@ -112,8 +112,8 @@ func (x *exchange) uploadID() (upload.ID, bool) {
 	return id, ok && x.offered(x.server.uploading)
 }
 
-func (x *exchange) readTargets(unknown string, fields ...decode.Field) bool {
-	return x.readText(min(x.server.options.BulkBodyBytesMax, 1<<20)) && x.faultless(decode.Object(x.text, unknown, fields...))
+func (x *exchange) readTargets(advice string, fields ...decode.Field) bool {
+	return x.readText(min(x.server.options.BulkBodyBytesMax, 1<<20)) && x.faultless(decode.Object(x.text, advice, fields...))
 }
 
 // mayTarget refuses the request unless an upload may replace the segments.

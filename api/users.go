@@ -160,7 +160,7 @@ func (s *Server) writeProblem(status fsm.Status, err error, token string) (kind 
 		kind = problem.SegmentsFull
 		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, token)
 	case status == fsm.SuppressionsFull:
-		return problem.Refused, "as many users are suppressed as may be, and this one was not erased: erase it without suppress, or add shards with headcount split", 0
+		return problem.Refused, "the user was not erased, because the shard has reached its limit of suppressed users: erase the user without suppress, or add shards with headcount split", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 		kind = problem.NotApplied
 	default:

@@ -49,12 +49,12 @@ func (x *exchange) glanceAt(title []byte) (int64, error) {
 // misreading says what else a title may have been meant as; "" if nothing.
 func (x *exchange) misreading(title string) string {
 	if x.isSavedName(title) {
-		return fmt.Sprintf("%q is a saved audience, but stands here for a segment without members: "+
+		return fmt.Sprintf("%q is a saved audience, but this request takes it for a segment, which has no members: "+
 			"use its expression, or keep a segment equal to it with headcount saved sync", title)
 	}
 	if strings.ContainsAny(title, " (") {
 		if e, err := audience.Parse(title); err == nil && len(e.Titles) > 1 {
-			return fmt.Sprintf("%q looks like an expression, but stands here for a segment without members: ask for it as an audience", title)
+			return fmt.Sprintf("%q looks like an expression, but this request takes it for a segment, which has no members: ask for it as an audience", title)
 		}
 	}
 	return ""

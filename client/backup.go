@@ -21,7 +21,7 @@ func (c *Client) Backup(ctx context.Context, options ...ReadOption) (stream io.R
 func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadCloser) (_ http.Header, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	limit := max(c.options.AttemptTimeout, r.silence)
-	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("nothing has come for %s", limit)) })
+	silence := time.AfterFunc(limit, func() { cancel(fmt.Errorf("no data has arrived for %s", limit)) })
 	defer func() {
 		if silence.Stop(); err != nil {
 			cancel(nil)

@@ -24,6 +24,6 @@ func (c *Client) Census(ctx context.Context, cursors []uint64) (census Census, e
 	for shard, cursor := range cursors {
 		texts[shard] = strconv.FormatUint(cursor, 10)
 	}
-	err = c.ask(ctx, request{doing: "take a census", path: "/cluster/census"}, map[string]string{"cursors": strings.Join(texts, ",")}, &census)
+	err = c.ask(ctx, request{doing: "get the counts that a snapshot of PostgreSQL must have", path: "/cluster/census"}, map[string]string{"cursors": strings.Join(texts, ",")}, &census)
 	return census, err
 }

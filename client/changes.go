@@ -20,7 +20,7 @@ const CursorNow = "now"
 
 // ErrGone means that the events after a cursor are no longer kept, or were lost. Match it with [errors.Is]. To start again,
 // read a page after [CursorNow], list the members with [Linearizable], and follow the feed from that page's Next.
-var ErrGone = errors.New("the cursor is gone")
+var ErrGone = errors.New("the feed no longer has the events after this cursor")
 
 // Event is one change of a watched segment.
 type Event struct {
@@ -68,7 +68,7 @@ func (c *Client) Changes(ctx context.Context, q ChangesQuery) (ChangesPage, erro
 func (c *Client) Follow(ctx context.Context, q ChangesQuery) iter.Seq2[ChangesPage, error] {
 	return func(yield func(ChangesPage, error) bool) {
 		if q.Newest {
-			yield(ChangesPage{}, errors.New("follow the changes: the newest cannot come first"))
+			yield(ChangesPage{}, errors.New("follow the changes: Follow reads the oldest events first, so the query must not ask for the newest first"))
 			return
 		}
 		next := q

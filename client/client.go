@@ -90,7 +90,7 @@ func New(options Options, urls ...string) (*Client, error) {
 		return nil, fmt.Errorf("%d URLs given: give 1 to %d", len(urls), urlsMax)
 	}
 	if options.RetriesMax < 0 || options.RetryWaitMax < 0 || options.AttemptTimeout < 0 {
-		return nil, fmt.Errorf("negative retries or times in the options: give 0 or more")
+		return nil, fmt.Errorf("a number of retries or a duration in Options is negative: give 0 or more")
 	}
 	c := &Client{options: options.withDefaults(), late: lateWrites{bound: lateMaxDefault}}
 	for _, u := range urls {
@@ -146,7 +146,7 @@ func redacted(base string) string {
 func baseURL(s string) (string, error) {
 	u, err := url.Parse(s)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" {
-		return "", fmt.Errorf("%q is no base URL: write it like http://127.0.0.1:8000", s)
+		return "", fmt.Errorf("%q is not a base URL: write it like http://127.0.0.1:8000", s)
 	}
 	if u.RawQuery != "" || u.Fragment != "" {
 		return "", fmt.Errorf("%q has a query or a fragment: a base URL has neither", s)

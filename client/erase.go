@@ -82,7 +82,7 @@ func (c *Client) eraseByBody(ctx context.Context, r request, ids []string) ([]Er
 	}
 	version, err := ParseVersion(header.Get(headerVersion))
 	if err == nil && len(reply.Users) != len(ids) {
-		err = fmt.Errorf("the reply is about %d users", len(reply.Users))
+		err = fmt.Errorf("the reply has results for %d users, not for %d", len(reply.Users), len(ids))
 	}
 	if err != nil {
 		return nil, none, &failure{doing: r.doing, outcome: ErrUnknown, lastRound: []error{err}}

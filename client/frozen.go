@@ -14,7 +14,7 @@ import (
 // patienceMax is how long a node may be silent before it is probed, and how long it then has for the probe.
 const patienceMax = time.Second
 
-var errFrozen = errors.New("it does not answer, while another node does")
+var errFrozen = errors.New("the node does not answer, while another node does")
 
 // wasGivenUp reports whether the client or a proxy stopped waiting for an attempt, or the attempt's kept-alive connection was
 // stale.

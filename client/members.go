@@ -142,6 +142,6 @@ type QuarantinedSegment struct {
 // CopyProgress is like [Client.Copied], but also returns the segments in which PostgreSQL has refused writes.
 func (c *Client) CopyProgress(ctx context.Context, options ...ReadOption) (CopyProgress, error) {
 	var reply CopyProgress
-	_, err := c.do(ctx, request{doing: "ask how far the copy is", method: http.MethodGet, path: "/copy"}.with(options), &reply)
+	_, err := c.do(ctx, request{doing: "ask whether PostgreSQL has the writes", method: http.MethodGet, path: "/copy"}.with(options), &reply)
 	return reply, err
 }

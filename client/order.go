@@ -114,7 +114,7 @@ func (c *Client) awaitLate(ctx context.Context, e effects) error {
 // added and removed, and an outcome is unknown.
 func (c *Client) Settle(ctx context.Context) error {
 	if c.late.isUnbounded() {
-		return errors.New("a node left a request unanswered, and the cluster runs an older release that may apply it after later ones: " +
+		return errors.New("a node left a request unanswered, and the cluster runs an older release that may apply that request after later ones: " +
 			"once that node answers again or is restarted, send everything again")
 	}
 	return c.awaitLate(ctx, adds|removes)

@@ -45,7 +45,7 @@ func (c *Client) userByBody(ctx context.Context, id string, options []ReadOption
 		return User{}, err
 	}
 	if len(users) != 1 {
-		return User{}, fmt.Errorf("read user %q: the reply is about %d users", id, len(users))
+		return User{}, fmt.Errorf("read user %q: the reply has results for %d users, not for one", id, len(users))
 	}
 	return users[0], nil
 }

@@ -23,11 +23,11 @@ func ParseVersion(s string) (Version, error) {
 		left, right, _ := strings.Cut(strings.TrimSpace(pair), ":")
 		shard, err := strconv.ParseUint(left, 10, 31)
 		if err != nil {
-			return nil, fmt.Errorf("version %q: shard %q is no number", s, left)
+			return nil, fmt.Errorf("version %q: shard %q is not a number", s, left)
 		}
 		index, err := strconv.ParseUint(right, 10, 64)
 		if err != nil {
-			return nil, fmt.Errorf("version %q: index %q is no number", s, right)
+			return nil, fmt.Errorf("version %q: index %q is not a number", s, right)
 		}
 		v[int(shard)] = max(v[int(shard)], index)
 	}

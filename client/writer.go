@@ -78,7 +78,7 @@ func (c *Client) NewWriter(o WriterOptions) (*Writer, error) {
 		return nil, errors.New("WriterOptions.Failed is nil: give a function that logs or counts the changes that fail")
 	}
 	if o.Interval < 0 || o.RecordsMax < 0 || o.RetryFor < 0 {
-		return nil, errors.New("negative times or bounds in the writer's options: give 0 or more")
+		return nil, errors.New("a duration or a limit in WriterOptions is negative: give 0 or more")
 	}
 	o.Interval = cmp.Or(o.Interval, intervalDefault)
 	o.RecordsMax = cmp.Or(o.RecordsMax, recordsMaxDefault)

@@ -18,7 +18,7 @@ func (s *Server) audience(w http.ResponseWriter, r *http.Request) {
 	defer s.mu.Unlock()
 	question := struct{ Q string }{r.URL.Query().Get("q")}
 	if r.Method == http.MethodPost && json.NewDecoder(r.Body).Decode(&question) != nil {
-		problem(w, 400, "the body is no JSON object")
+		problem(w, 400, "the body is not a JSON object")
 		return
 	}
 	e, err := audience.Parse(question.Q)

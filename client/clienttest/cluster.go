@@ -23,7 +23,7 @@ func (s *Server) atLeast(w http.ResponseWriter, r *http.Request) bool {
 	}
 	index, err := strconv.ParseUint(strings.TrimPrefix(wanted, "0:"), 10, 64)
 	if err != nil {
-		problem(w, 400, "Headcount-Min-Version is no version: "+wanted)
+		problem(w, 400, "Headcount-Min-Version is not a version: "+wanted)
 		return false
 	}
 	if index > s.mu.index {

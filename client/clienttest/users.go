@@ -30,7 +30,7 @@ func (s *Server) putUsers(w http.ResponseWriter, r *http.Request) {
 	}
 	var one postedRecord
 	if err := json.NewDecoder(r.Body).Decode(&one); err != nil {
-		problem(w, 400, "the body is no JSON object: "+err.Error())
+		problem(w, 400, "the body is not a JSON object: "+err.Error())
 		return
 	}
 	status := s.put(one)

@@ -15,7 +15,7 @@ const titleBytesMax = 128
 const (
 	reasonUTF8         = "there is invalid UTF-8: send UTF-8"
 	reasonUnterminated = "this title does not end: close it with a double quote"
-	reasonEscape       = `this title has an unknown escape: use those of JSON, such as \" and \\`
+	reasonEscape       = `this title has an unknown escape: use the escapes of JSON, such as \" and \\`
 	reasonSurrogate    = "this title has half a surrogate pair: escape a character beyond U+FFFF as two halves"
 	reasonControl      = "this title holds a control character: remove it"
 	reasonTitleEmpty   = "this title is empty: use 1 to 128 bytes"
@@ -154,7 +154,7 @@ func checkTitle(title string) string {
 
 // adviceFor says what to write for a character that begins no token. Most mean something in another language.
 func adviceFor(r rune) string {
-	const orQuote = ", or put the title in double quotes if this is part of it"
+	const orQuote = ", or put the title in double quotes if this character is part of the title"
 	switch {
 	case r == '&':
 		return "& is not an operator: write AND" + orQuote

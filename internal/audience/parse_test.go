@@ -242,5 +242,5 @@ func ExampleParse() {
 	fmt.Println(err)
 	// Output:
 	// (sports OR "New York") AND NOT optout
-	// & is not an operator: write AND, or put the title in double quotes if this is part of it (at character 8)
+	// & is not an operator: write AND, or put the title in double quotes if this character is part of the title (at character 8)
 }

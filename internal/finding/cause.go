@@ -52,7 +52,7 @@ func (f Finding) dependence() int {
 
 func (f Finding) following(cause Code) Finding {
 	f.Cause = cause
-	return f.Advise("repair %s, from which this follows", cause)
+	return f.Advise("repair %s, which causes this finding", cause)
 }
 
 // traced gives each consequence in a merged list a cause that is in the list and is no consequence itself. One whose cause

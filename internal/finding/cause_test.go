@@ -38,7 +38,7 @@ func TestAConsequenceIsNeverShownWithoutItsCause(t *testing.T) {
 	}
 	pass(5, []Finding{unchecked}, "") // an idle shard has not noticed yet
 	pass(20, []Finding{unchecked, down}, "", "postgres-failing", "postgres-failing postgres-unchecked<postgres-failing")
-	if f := reported[1]; f.String() != "it waits: repair postgres-failing, from which this follows" {
+	if f := reported[1]; f.String() != "it waits: repair postgres-failing, which causes this finding" {
 		t.Errorf("the consequence says %q", f)
 	}
 	pass(10, []Finding{unchecked}, "")

@@ -12,10 +12,10 @@ import (
 // The reasons for which the end of a membership is refused.
 const (
 	ReasonExpiryTwice  = "and expiredSegment are both given: give one of them"
-	ReasonExpiryFar    = legacy.TooFar + ": give one within the longest lifetime (400 days unless set otherwise)"
-	ReasonMilliseconds = legacy.TooFar + ": give Unix seconds, not milliseconds, within the longest lifetime (400 days unless set otherwise)"
+	ReasonExpiryFar    = legacy.TooFar + ": give an expiry within the longest lifetime (write.lifetime_max, 400 days by default)"
+	ReasonMilliseconds = legacy.TooFar + ": give Unix seconds, not milliseconds, within the longest lifetime (write.lifetime_max, 400 days by default)"
 	ReasonLifetime     = `must be a length of time from one second up, such as 3600 (seconds) or "30d", or be "never"`
-	ReasonLifetimeFar  = "is above the longest lifetime (400 days unless set otherwise): give a shorter one, or never"
+	ReasonLifetimeFar  = "is above the longest lifetime (write.lifetime_max, 400 days by default): give a shorter lifetime, or never"
 )
 
 // Never is the expiry of a permanent membership: the last second of the year 9999, in Unix seconds. Being an instant,

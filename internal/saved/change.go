@@ -34,13 +34,13 @@ func (c *Catalog) Check(d Definition) (Definition, error) {
 	case len(d.Q) > ExpressionBytesMax:
 		err = fmt.Errorf("the expression is longer than %d bytes: shorten it", ExpressionBytesMax)
 	case len(slices.Compact(segments)) > SegmentsMax:
-		err = fmt.Errorf("the saved audiences would name more than %d different segments: shorten or delete some", SegmentsMax)
+		err = fmt.Errorf("the saved audiences would name more than %d different segments: shorten or delete some audiences", SegmentsMax)
 	case len(texts) > AudiencesMax:
 		err = fmt.Errorf("%d audiences are saved already: delete one first", AudiencesMax)
 	case titles > TitlesMax:
-		err = fmt.Errorf("the saved audiences would name more than %d titles together: shorten or delete some", TitlesMax)
+		err = fmt.Errorf("the saved audiences would name more than %d titles together: shorten or delete some audiences", TitlesMax)
 	case len(stored) > BytesMax:
-		err = fmt.Errorf("the saved audiences would take more than %d bytes together: shorten or delete some", BytesMax)
+		err = fmt.Errorf("the saved audiences would take more than %d bytes together: shorten or delete some audiences", BytesMax)
 	}
 	return d, err
 }

@@ -48,11 +48,11 @@ func (b *Reader) Hold(inflate Inflate) (kind problem.Kind, detail string) {
 			_ = reader.Close() // only repeats an error of reading
 		}
 		if err != nil {
-			return problem.BadRequest, fmt.Sprintf("the body is not what its Content-Encoding says (%v), and nothing was applied: with curl, use --data-binary", err)
+			return problem.BadRequest, fmt.Sprintf("the body cannot be decompressed as its Content-Encoding says (%v), and nothing was applied: with curl, use --data-binary", err)
 		}
 	}
 	if len(content) > b.limit {
-		return problem.TooLarge, fmt.Sprintf("inflated, the body is larger than the %d bytes that this node accepts here, and nothing was applied: send less at once", b.limit)
+		return problem.TooLarge, fmt.Sprintf("after decompression, the body is larger than the %d bytes that this node accepts here, and nothing was applied: send less at once", b.limit)
 	}
 	b.held = content
 	b.Rewind()

@@ -153,6 +153,6 @@ func Problem(err error) (problem.Kind, string) {
 	case errors.Is(err, io.ErrUnexpectedEOF):
 		return problem.BadRequest, "the body ends before its Content-Length: send all of it"
 	default:
-		return problem.BadRequest, "the body is not framed as HTTP asks for: correct its chunks"
+		return problem.BadRequest, "the chunked transfer encoding of the body is malformed: correct its chunks"
 	}
 }

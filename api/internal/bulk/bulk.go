@@ -129,7 +129,7 @@ func (b *Reader) add(text []byte) {
 	}
 	change.Upload = uint64(b.request.Upload)
 	if b.request.Upload.Replaces() && !change.Op.IsPut() {
-		b.tally.reject(b.tally.number, rejected.Malformed, "an upload that replaces takes no removals: leave the user out of the list")
+		b.tally.reject(b.tally.number, rejected.Malformed, "an upload of the kind replace takes no removals: leave the user out of the list")
 		return
 	}
 	if change.Segment != nil {

@@ -102,7 +102,7 @@ func (t *tally) shortfall() (problem.Kind, string) {
 	if t.reason != "" {
 		cause = t.reason + "; "
 	}
-	return kind.WithCode(t.code), fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and of %d it is not known; the rest was not read: it is safe to send the whole body again",
+	return kind.WithCode(t.code), fmt.Sprintf("%sof the first %d records, %s were applied, %d were not, and %d have an unknown outcome; the rest of the body was not read: it is safe to send the whole body again",
 		cause, t.number, t.counted(t.applied()), t.notApplied(), t.unknown())
 }
 

@@ -136,7 +136,7 @@ func whyFull(changes []fsm.Record, statuses []fsm.Status, numbers []uint64, firs
 	if titles == 1 {
 		return problem.SegmentsFull.Detail
 	}
-	return fmt.Sprintf("%d of its %d segments, the first being %q, would be more than %s, and only the others were written: use existing segments, or raise the limit",
+	return fmt.Sprintf("%d of its %d segments, the first being %q, would exceed %s, so only the others were written: use existing segments, or raise the limit",
 		full, titles, changes[first].Segment, legacy.SegmentsMax)
 }
 

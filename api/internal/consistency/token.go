@@ -48,8 +48,8 @@ func (t Token) Merge(part node.ShardIndex) Token {
 }
 
 var (
-	errTokenForm  = errors.New("is not of the form 0:1042,3:77: send back what Headcount-Version said")
-	errTokenOrder = errors.New("must name each shard once, in rising order")
+	errTokenForm  = errors.New("is not of the form 0:1042,3:77: send the value of a write's Headcount-Version header")
+	errTokenOrder = errors.New("must name each shard once, in ascending order")
 	errTokenParts = errors.New("has more than 64 parts")
 )
 

@@ -30,9 +30,9 @@ const (
 	reasonArrayEnds  = "the body ends inside the array: close it with a bracket"
 	reasonArrayComma = "a comma or a closing bracket must follow the element"
 	reasonArrayAfter = "there are bytes after the array: remove them"
-	reasonValue      = "the JSON is malformed: a value must stand here"
-	reasonLiteral    = "the JSON is malformed: only true, false and null are words"
-	reasonNumber     = "the JSON is malformed: this is no number"
+	reasonValue      = "the JSON is malformed: a value is expected here"
+	reasonLiteral    = "the JSON is malformed: text needs double quotes, except for true, false and null"
+	reasonNumber     = "the JSON is malformed: the number is not valid"
 	reasonDeep       = "the element is nested deeper than 16 levels"
 )
 

@@ -15,8 +15,9 @@ type Field struct {
 	usage    string // if not "", the reason for which a wrong value, or none, is refused
 }
 
-// Object reads an object that has each of the fields once. unknown is the reason for which any other key is refused.
-func Object(data []byte, unknown string, fields ...Field) Fault {
+// Object reads an object that has each of the fields once. advice follows the name of any other key in the fault,
+// unless that key resembles the key of a field.
+func Object(data []byte, advice string, fields ...Field) Fault {
 	s, seen := scanner{data: data}, make([]bool, len(fields))
 	s.object(func(key []byte) {
 		i := slices.IndexFunc(fields, func(f Field) bool { return f.key == string(key) })
@@ -26,7 +27,10 @@ func Object(data []byte, unknown string, fields ...Field) Fault {
 				s.once(only.key, seen[0])
 				s.skipValue(0)
 			}
-			s.failAt(start, "", unknown)
+			if meant := slices.IndexFunc(fields, func(f Field) bool { return Resembles(key, f.key) }); meant >= 0 {
+				advice = DidYouMean(fields[meant].key)
+			}
+			s.failUnknown(start, key, advice)
 			return
 		}
 		s.once(fields[i].key, seen[i])
@@ -104,7 +108,11 @@ func IDs(data []byte, most int) (ids [][]byte, _ Fault) {
 	s, seen := scanner{data: data}, false
 	s.object(func(given []byte) {
 		if string(given) != key {
-			s.fail("", "there is an unknown key: give IDs, written exactly so")
+			advice := "the only key is " + key
+			if Resembles(given, key) || Resembles(given, record.KeyID) {
+				advice = DidYouMean(key)
+			}
+			s.failUnknown(s.at, given, advice)
 		}
 		s.once(key, seen)
 		if seen = true; !s.take('[') {

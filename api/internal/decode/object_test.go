@@ -13,7 +13,7 @@ func TestObject(t *testing.T) {
 	for body, want := range map[string]string{
 		`{"code":"a","size":4}`:                                  "a  4",
 		` { "size" : 4 , "n\u006fde" : "n\u0031", "code":"a" } `: "a n1 4",
-		`{"code":"a","size":4,"Node":"n1"}`:                      "unknown (at byte 29)",
+		`{"code":"a","size":4,"Node":"n1"}`:                      `unknown key "Node": did you mean "node"? (at byte 29)`,
 		`{"size":4}`:                                             "code is missing: add it (at byte 11)",
 		`{"code":"a"}`:                                           usage + " (at byte 13)",
 		`{"code":"a","size":"4"}`:                                usage + " (at byte 20)",
@@ -40,7 +40,7 @@ func TestObject(t *testing.T) {
 
 func TestOtherKeysBesideALiteral(t *testing.T) {
 	for body, want := range map[string]string{
-		`{"x":4}`:          "unknown (at byte 6)",
+		`{"x":4}`:          `unknown key "x": unknown (at byte 6)`,
 		`{"size":4,"x":4}`: "size is given twice: give it once (at byte 15)",
 	} {
 		if got := Object([]byte(body), "unknown", Literal("size", "usage", func(string) bool { return true })).Text(); got != want {

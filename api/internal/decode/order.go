@@ -15,7 +15,7 @@ type Order struct {
 func CheckOrderKey(key []byte) (reason string) {
 	switch string(key) {
 	case record.KeyID, record.KeySegment, record.KeySegments, record.KeyExpiry, record.KeyLifetime, record.KeyRemove:
-		return "names a key that has another meaning: name the one with the time or the sequence number of the event"
+		return "names a key that has another meaning: name the key that has the time or the sequence number of the event"
 	}
 	return record.CheckName(key)
 }

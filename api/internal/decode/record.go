@@ -15,8 +15,8 @@ import (
 
 // The reasons for which a record is refused, beyond those of package record.
 const (
-	reasonRecordKey = "there is an unknown key: the keys are ID, segment or segments, and expiredSegment, expiresIn or remove, written exactly so; " +
-		"other keys are allowed only in a record that has an ID, a segment, and an expiry or a removal"
+	adviceRecordKeys = "the keys of a record are ID, segment, segments, expiredSegment, expiresIn and remove; " +
+		"other keys are ignored only if the record has an ID, a segment, and an expiry or a removal"
 	reasonList    = `must be an array of titles, such as ["sports","news"]`
 	reasonOneOnly = reasonString + ": for a list of titles, use the key " + record.KeySegments
 )
@@ -42,7 +42,8 @@ type parsedRecord struct {
 func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault) {
 	var r parsedRecord
 	s := scanner{data: data}
-	removeGiven, unknownAt, listAt, secondListAt := false, 0, 0, 0
+	var unknown unknownKey
+	removeGiven, listAt, secondListAt := false, 0, 0
 	s.object(func(key []byte) {
 		switch string(key) {
 		case record.KeyID:
@@ -79,10 +80,13 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 				r.order, r.ordered = s.orderValue(), true
 				return
 			}
-			if bytes.EqualFold(key, []byte(record.KeyRemove)) { // to ignore it would do the opposite
-				s.fail("", reasonRecordKey)
+			misspelt := misspellingOf(key)
+			if misspelt != nil && misspelt.meant == record.KeyRemove { // to ignore it would do the opposite
+				s.failUnknown(s.at, key, misspelt.advice)
 			}
-			unknownAt = s.at
+			if unknown.misspelt == nil {
+				unknown = unknownKey{key, s.at, misspelt}
+			}
 			s.skipValue(arrayDepthMax)
 		}
 	})
@@ -100,8 +104,8 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 		s.once(record.KeySegments, true)
 	case listAt > 0 && !r.listed && !complete:
 		s.failAt(listAt, record.KeySegments, record.ReasonSegmentTwice)
-	case unknownAt > 0 && !complete:
-		s.failAt(unknownAt, "", reasonRecordKey)
+	case unknown.at > 0 && !complete:
+		s.failUnknown(unknown.at, unknown.key, unknown.advice(&r))
 	case r.id == nil:
 		s.fail(record.KeyID, reasonMissing)
 	case !hasSegment:
@@ -215,10 +219,10 @@ func CheckTitle(title []byte, remove bool) string {
 func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, Fault) {
 	change := fsm.Record{Op: fsm.OpPut, ID: r.id, Segment: r.segment, Number: r.order, Window: window}
 	if reason := record.CheckUse(r.id, r.remove); reason != "" {
-		return change, Fault{record.KeyID, reason, r.idAt}
+		return change, Fault{field: record.KeyID, reason: reason, at: r.idAt}
 	}
 	if reason := CheckTitle(r.segment, r.remove); reason != "" {
-		return change, Fault{record.KeySegment, reason, r.segmentAt}
+		return change, Fault{field: record.KeySegment, reason: reason, at: r.segmentAt}
 	}
 	if r.remove {
 		change.Op = fsm.OpDelete
@@ -226,7 +230,7 @@ func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, 
 	}
 	expiry, key, reason := bounds.Expiry(r.end)
 	if change.Expiry = expiry; reason != "" {
-		return change, Fault{key, reason, r.endAt}
+		return change, Fault{field: key, reason: reason, at: r.endAt}
 	}
 	if bounds.Step.AppliesTo(r.end) {
 		if rounded, ok := bounds.Round(r.id, expiry); ok {
@@ -246,7 +250,7 @@ func Change(text []byte, bounds record.Bounds, order Order, titles *[][]byte) (f
 	if r.listed && titles != nil {
 		for _, title := range *titles {
 			if reason := CheckTitle(title, r.remove); reason != "" {
-				return fsm.Record{}, Fault{fieldTitle, reason, r.segmentAt}
+				return fsm.Record{}, Fault{field: fieldTitle, reason: reason, at: r.segmentAt}
 			}
 		}
 	}

@@ -92,7 +92,11 @@ func FuzzName(f *testing.F) {
 }
 
 func BenchmarkDecodeRecord(b *testing.B) {
-	for name, text := range map[string]string{"plain": `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`, "escaped": `{"ID":"fsas\u00e942aa3af","segment":"1\/aa1x"}`} {
+	for name, text := range map[string]string{
+		"plain":   `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`,
+		"escaped": `{"ID":"fsas\u00e942aa3af","segment":"1\/aa1x"}`,
+		"shipped": `{"host":"web1","source":"stdout","timestamp":1760000000,"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`,
+	} {
 		b.Run(name, func(b *testing.B) {
 			data := make([]byte, len(text))
 			b.SetBytes(int64(len(text)))

@@ -11,11 +11,13 @@ import (
 )
 
 // Fault says what is wrong with a JSON text, and where. The zero fault is none. It
-// is a value, so that refusing a record costs no memory.
+// is a value, so that refusing a record costs no memory, except for a short copy of an unknown key.
 type Fault struct {
 	field  string // the key it is about; "" for the text as a whole
 	reason string // what to change; "" for no fault
 	at     int    // offset in bytes
+
+	isUnknownKey bool // field is the client's own text
 }
 
 // Found reports whether there is a fault.
@@ -23,6 +25,9 @@ func (f Fault) Found() bool { return f.reason != "" }
 
 // Cause returns what a record with this fault is rejected for.
 func (f Fault) Cause() rejected.Cause {
+	if f.isUnknownKey {
+		return rejected.Malformed
+	}
 	switch f.field {
 	case record.KeyID:
 		return rejected.ID
@@ -53,7 +58,9 @@ func (f Fault) isSentence() bool {
 // Text gives the fault in words; bytes are counted from 1.
 func (f Fault) Text() string {
 	text := make([]byte, 0, 128)
-	if f.field != "" {
+	if f.isUnknownKey {
+		text = append(text, "unknown key "+Quote(f.field)+": "...)
+	} else if f.field != "" {
 		text = append(text, f.field...)
 		if f.isSentence() {
 			text = append(text, ':')
@@ -68,9 +75,9 @@ func (f Fault) Text() string {
 // The reasons for which a JSON text is refused.
 const (
 	reasonNoBody       = "the body is empty: send one JSON object"
-	reasonBOM          = "there is a byte order mark: send UTF-8 without one"
+	reasonBOM          = "the text begins with a byte order mark: send UTF-8 without one"
 	reasonObject       = "this is not a JSON object: send one in braces"
-	reasonKey          = "a key in double quotes must stand here"
+	reasonKey          = "a key in double quotes is expected here"
 	reasonColon        = "a colon must follow the key"
 	reasonComma        = "a comma or a closing brace must follow the value"
 	reasonTrailing     = "there are bytes after the object: send one object, a JSON array, or one object on each line as application/x-ndjson (with curl, use --data-binary: -d removes the line ends)"

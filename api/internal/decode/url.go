@@ -1,7 +1,7 @@
 package decode
 
 // ReasonPercent is why a name or a value in a URL cannot be unescaped.
-const ReasonPercent = "has a % that two hexadecimal digits do not follow: write a percent sign as %25"
+const ReasonPercent = "has a % that is not followed by two hexadecimal digits: write a percent sign as %25"
 
 // UnescapePath appends one part of a raw path to dst with its percent-escapes
 // decoded. A plus sign is a plus sign.

@@ -42,23 +42,23 @@ const URN = "urn:headcount:problem:"
 var (
 	BadRequest     = Kind{"bad-request", "The request is malformed", 400, "", ""}
 	Unauthorized   = Kind{"unauthorized", "A valid token is needed", 401, "", ""}
-	Forbidden      = Kind{"forbidden", "The sender may not do that", 403, "", ""}
-	NotFound       = Kind{"not-found", "There is no such thing", 404, "", ""}
-	Method         = Kind{"method-not-allowed", "The path does not know the method", 405, "", ""}
+	Forbidden      = Kind{"forbidden", "The request is not permitted", 403, "", ""}
+	NotFound       = Kind{"not-found", "Not found", 404, "", ""}
+	Method         = Kind{"method-not-allowed", "The path does not allow this method", 405, "", ""}
 	Timeout        = Kind{"request-timeout", "The request did not arrive in time", 408, "", ""}
-	Refused        = Kind{"refused", "The cluster cannot do that now", 409, "", ""}
-	Gone           = Kind{"gone", "The feed cannot go on from the cursor", 410, "", ""}
+	Refused        = Kind{"refused", "The cluster's state does not allow the request", 409, "", ""}
+	Gone           = Kind{"gone", "The feed cannot continue from this cursor", 410, "", ""}
 	Precondition   = Kind{"precondition-failed", "Not applied: the precondition does not hold", 412, "", ""}
 	TooLarge       = Kind{"body-too-large", "The body is too large", 413, "", ""}
-	MediaType      = Kind{"unsupported-media-type", "The body is in an encoding that is not read here", 415, "", ""}
-	SegmentsFull   = Kind{"segments-full", "There are as many segments as may be", 422, detailSegmentsFull, ""}
+	MediaType      = Kind{"unsupported-media-type", "The body's Content-Encoding is not supported", 415, "", ""}
+	SegmentsFull   = Kind{"segments-full", "The limit on the number of segments is reached", 422, detailSegmentsFull, ""}
 	HeaderTooLarge = Kind{"header-too-large", "The header is too large", 431, "", ""}
 	Internal       = Kind{"internal", "There is a bug in this node", 500, detailInternal, ""}
 	NotApplied     = Kind{"not-applied", "Not applied", 503, detailNotApplied, ""}
 	OutboxFull     = Kind{"outbox-full", "Not applied: PostgreSQL is too far behind", 503, detailOutboxFull, ""}
-	MemoryFull     = Kind{"memory-full", "Not applied: the nodes have no memory for it", 503, "", ""}
-	Stale          = Kind{"stale", "The node is not as fresh as asked", 503, "", ""}
-	Busy           = Kind{"busy", "Not done: the node has too much to do", 503, "", ""}
+	MemoryFull     = Kind{"memory-full", "Not applied: the nodes have no memory for this write", 503, "", ""}
+	Stale          = Kind{"stale", "The node's data is not as fresh as the read requires", 503, "", ""}
+	Busy           = Kind{"busy", "Not done: the node is too busy", 503, "", ""}
 	Unknown        = Kind{"outcome-unknown", "Outcome unknown", 504, detailUnknown, ""}
 	Partly         = Kind{"partly-applied", "Applied in part", 504, "", ""}
 )
@@ -66,10 +66,10 @@ var (
 // The details of problems that come without one.
 const (
 	detailNotApplied   = "nothing of the request was applied: repeat it"
-	detailUnknown      = "the request may have taken effect, or may yet: it is safe to repeat it, unless an opposite write may have come in between"
-	detailOutboxFull   = "nothing of the request was applied, because PostgreSQL has not taken enough of what was before it: repeat it later"
-	detailSegmentsFull = "the segment would be one more than " + legacy.SegmentsMax + ", which until the next tick includes those with only expired members: " +
-		"use an existing segment, or raise the limit with headcount set; headcount status tells how many have expired, and when the tick is"
+	detailUnknown      = "the request may have taken effect, or may still do so: it is safe to repeat it, unless an opposite write (such as a removal after an addition) may have come in between"
+	detailOutboxFull   = "nothing of the request was applied, because too many earlier writes still wait to be copied to PostgreSQL: repeat it later"
+	detailSegmentsFull = "a new segment would exceed " + legacy.SegmentsMax + ", and segments with only expired members count until the next tick: " +
+		"use an existing segment, or raise the limit with headcount set; headcount status shows how many segments have expired, and when the next tick is"
 	detailInternal = "a write may have taken effect, and is safe to repeat unless an opposite one came in between; the node's log says more"
 )
 
@@ -132,5 +132,5 @@ func ReasonPrefix(t *access.Token) string {
 
 // ReasonOnlyAdds is why a removal or an upload is beyond a token with the role add.
 func ReasonOnlyAdds(t *access.Token) string {
-	return fmt.Sprintf("the token %q may only add and renew memberships, outside of uploads: use one with the role write", t.Name)
+	return fmt.Sprintf("the token %q may only add and renew memberships, and may not use uploads: use a token with the role write", t.Name)
 }

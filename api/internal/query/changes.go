@@ -26,7 +26,7 @@ func (a *Asked) Changes(prefix string) (q feed.Query, format, reason string) {
 		q.Limit = feed.LimitMax
 	}
 	if q.Discreet = q.Newest || q.Change != "" || limit == 0; q.Wait > 0 && (q.Newest || limit == 0) {
-		reason = "only a page in the order oldest can wait: leave out wait"
+		reason = "wait works only for a page of JSON with order=oldest: leave out wait"
 	}
 	return q, format, reason
 }

@@ -15,7 +15,7 @@ const (
 	forecastStepDefault  = 24 * 60 * 60
 )
 
-const reasonUntilPast = "until is in the past: GET /segments/{title}/history has the counts kept at ticks"
+const reasonUntilPast = "until is in the past: GET /segments/{title}/history has past counts"
 
 // Forecast returns the end and the step of a forecast. It fills in what was left out, and bounds the number of points.
 func (a *Asked) Forecast(now int64) (until, step int64, reason string) {
@@ -32,7 +32,7 @@ func (a *Asked) Forecast(now int64) (until, step int64, reason string) {
 	until = max(until, now)
 	// One point is now.
 	if points := (until-now)/step + 1; points > forecastPointsMax {
-		return 0, 0, fmt.Sprintf("the forecast would have %d points, and may have %d: use a step of at least %s, or an earlier until",
+		return 0, 0, fmt.Sprintf("the forecast would have %d points, but the limit is %d: use a step of at least %s, or an earlier until",
 			points, forecastPointsMax, timeparse.FormatLength((until-now)/forecastPointsMax+1))
 	}
 	return until, step, ""

@@ -16,7 +16,7 @@ const listingLimitDefault = 50
 
 const (
 	reasonListingLimit   = "limit must be a whole number from 1 to 1000: read further pages with offset, or all matches with format=csv"
-	reasonListingFigures = "sorting by change or expiring takes the figures: leave out figures=false"
+	reasonListingFigures = "sort=change and sort=expiring need the figures: leave out figures=false"
 )
 
 // askedListing is what the parameters of the list of segments say.

@@ -22,7 +22,7 @@ func (a *Asked) Members() (format string, limit int, reason string) {
 		}
 	case "csv", "spreadsheet", "ndjson":
 		if a.Has(Limit) {
-			reason = "a download has all members or events: leave out limit, or read pages with format=json"
+			reason = "a download always has all members or events: leave out limit, or read pages with format=json"
 		}
 	default:
 		reason = "format must be json, csv, spreadsheet or ndjson"

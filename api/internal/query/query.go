@@ -91,7 +91,7 @@ var names = [...]struct {
 }
 
 // ReasonUpload is why the ID of an upload is refused.
-const ReasonUpload = "the upload is malformed: give the 14 characters that POST /uploads has answered with"
+const ReasonUpload = "the upload ID is malformed: give the 14 characters that POST /uploads returned"
 
 // limitMax bounds ?limit=.
 const limitMax = 1_000_000
@@ -144,9 +144,9 @@ func (a *Asked) Parse(known Params, raw []byte) (reason string) {
 		}
 		switch {
 		case param&known == 0:
-			return known.unknown()
+			return known.unknown(unescaped(key))
 		case a.Has(param &^ (Titles | Segment)):
-			return "a query parameter is given twice: give it once"
+			return "the query parameter " + decode.Quote(string(unescaped(key))) + " is given twice: give it once"
 		case param == Limit && known == Changes && (reason != "" || a.Limit > feed.LimitMax):
 			return reasonChangesLimit
 		case reason != "" && param == Limit && known&MemberFormat != 0:
@@ -270,15 +270,21 @@ func unescaped(value []byte) []byte {
 	return value
 }
 
-// unknown returns the reason for refusing an unknown parameter. It lists the parameters of the route.
-func (p Params) unknown() string {
+// unknown returns the reason for refusing an unknown parameter. It suggests the parameter that was meant, or else lists
+// those of the route.
+func (p Params) unknown(given []byte) string {
+	reason := "unknown query parameter " + decode.Quote(string(given)) + ": "
 	var listed []string
 	for _, q := range names {
-		if p&q.param != 0 {
-			listed = append(listed, q.name)
+		if p&q.param == 0 {
+			continue
 		}
+		if decode.Resembles(given, q.name) {
+			return reason + decode.DidYouMean(q.name)
+		}
+		listed = append(listed, q.name)
 	}
-	knows := "none"
+	knows := "no parameters"
 	if n := len(listed); n > 1 {
 		knows = strings.Join(listed[:n-1], ", ") + " and " + listed[n-1]
 	} else if n == 1 {
@@ -287,5 +293,5 @@ func (p Params) unknown() string {
 	if p&Titles != 0 {
 		knows += "; to exclude segments, count an expression such as a AND NOT b at /audience/count"
 	}
-	return "there is an unknown query parameter: the path knows " + knows
+	return reason + "this path takes " + knows
 }

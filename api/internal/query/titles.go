@@ -15,8 +15,8 @@ const overlapTitlesMax = 8
 
 // The reasons for which titles are refused.
 const (
-	reasonTitlesMany  = "titles names more than 8 segments: ask for 8 at most"
-	reasonTitlesTwice = "titles names a segment twice: name each once"
+	reasonTitlesMany  = "the parameter titles names more than 8 segments: ask for 8 at most"
+	reasonTitlesTwice = "the parameter titles names a segment twice: name each once"
 )
 
 // DecodeTitles turns the values of ?titles=, as they were sent, into titles. A single value is a list: it

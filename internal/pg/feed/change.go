@@ -75,7 +75,7 @@ type Day struct {
 
 // Errors of [Feed.Read].
 var (
-	ErrCursor = errors.New("after is no cursor: give the next of an earlier reply, or now")
+	ErrCursor = errors.New(`the parameter after is not a cursor: give the value of "next" from an earlier reply, or now`)
 	ErrBusy   = errors.New("this node has too many readers of the feed: ask again, or ask another node")
 	ErrGone   = errors.New("the feed cannot go on from this cursor") // wrapped, with the cause and advice
 )

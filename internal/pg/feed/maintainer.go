@@ -52,8 +52,8 @@ func (f *Feed) Keep(ctx context.Context) {
 		{name: "telling PostgreSQL which segments are watched", do: mt.follow},
 		{name: "reporting expiries", do: mt.expire},
 		{name: "deleting old events and erased IDs", do: mt.tidy},
-		{name: "clearing up after a watch", do: func(ctx context.Context) error { return mt.repeat(ctx, sqlClear) }},
-		{name: "registering the members of a new watch, whose expiries wait for that,", do: mt.seed},
+		{name: "deleting the rows of an ended watch", do: func(ctx context.Context) error { return mt.repeat(ctx, sqlClear) }},
+		{name: "registering the members of a newly watched segment (which delays its expiry events)", do: mt.seed},
 	}
 	var running sync.WaitGroup
 	for i, c := range mt.chores {

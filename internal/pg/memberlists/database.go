@@ -30,12 +30,12 @@ const (
 
 // Errors of [Database.List].
 var (
-	ErrAfter  = errors.New("after is no ID: give the next of the page before")
-	ErrBusy   = errors.New("this node is listing members for too many others: ask again, or ask another node")
+	ErrAfter  = errors.New(`the parameter after is not a user ID: give the value of "next" from the previous page`)
+	ErrBusy   = errors.New("this node is serving too many member lists at once: ask again, or ask another node")
 	ErrBehind = errors.New("PostgreSQL has not caught up")
 
 	errGap = errors.New("PostgreSQL lacks writes that cannot be copied any more, so a list could lack any number of members: " +
-		"close the gap as docs/POSTGRES.md says, or take what is there with headcount export")
+		"close the gap as docs/POSTGRES.md says, or export the rows that PostgreSQL has with headcount export")
 )
 
 // Database is a node's connections for lists, which are separate from the copy's. Any goroutine may use it.
@@ -188,7 +188,7 @@ func (db *Database) await(ctx context.Context, incarnation string, titles []stri
 		case hasState(err, undefinedTable):
 			err = fmt.Errorf("%w: it has no tables yet", ErrBehind)
 		case pglayout.LacksSeat(err): // as for a moment after a start, or a restore of the database
-			err = fmt.Errorf("%w: this cluster does not own it, because another one may be using it", ErrBehind)
+			err = fmt.Errorf("%w: this cluster does not own the database, because another cluster may be using it", ErrBehind)
 		case tx == nil:
 			return nil, fmt.Errorf("PostgreSQL cannot be read: ask again, and see headcount status: %w", err)
 		case len(has.Gaps) > 0:

@@ -79,7 +79,7 @@ type stream struct {
 var (
 	errShort   = errors.New("it is too short, because PostgreSQL differs from the cluster: see headcount status")
 	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
-	errTooLong = fmt.Errorf("the list was broken off after %v: go on with after, or use headcount export", streamMax)
+	errTooLong = fmt.Errorf("the list was broken off after %v: continue with the last ID as the parameter after, or use headcount export", streamMax)
 )
 
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {

@@ -24,7 +24,7 @@ const (
 func (s *Set) Findings() []finding.Finding {
 	hooks := s.hooks()
 	if len(hooks) > 0 && s.feed.Facts().WebhooksHeld {
-		return []finding.Finding{finding.New(finding.WebhooksHeld, "this cluster was restored or recovered, and sends no webhook until it is told to")}
+		return []finding.Finding{finding.New(finding.WebhooksHeld, "this cluster was restored or recovered, and sends no webhook until you dismiss this finding")}
 	}
 	var found []finding.Finding
 	if f, n := s.lost.finding(finding.WebhookLost, hooks, 0); n > 0 {
@@ -34,7 +34,7 @@ func (s *Set) Findings() []finding.Finding {
 		found = append(found, f)
 	} else if f, n := s.unfed.finding(finding.WebhookFailing, hooks, failingAfter); n > 0 {
 		f.Dismissible = false // so a record always stands for a receiver
-		f = f.Advise("see that the leader of shard 0 reaches PostgreSQL, and can use the tables of the feed")
+		f = f.Advise("check that the leader of shard 0 reaches PostgreSQL, and can use the tables of the feed")
 		found = append(found, f.MayFollow("the webhooks wait for PostgreSQL, which holds their events", finding.PostgresDown))
 	}
 	switch f, n := s.behind.finding(finding.WebhookBehind, hooks, 0); {

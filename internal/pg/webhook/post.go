@@ -66,7 +66,7 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("%w within %v, so batches are halved", errTimeout, s.hook.Timeout)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return fmt.Errorf("%w; a node reads its authorities only once, so restart it after adding one", err)
+		return fmt.Errorf("%w; a node reads the certificate authorities only once, so restart it after adding one", err)
 	case errors.Is(err, errProxy), errors.As(err, new(*net.OpError)), errors.As(err, new(*tls.CertificateVerificationError)), errors.As(err, new(tls.RecordHeaderError)):
 		return err
 	default: // it may quote the reply, and that the request

@@ -142,7 +142,7 @@ func (s *sender) move(ctx context.Context, from, to string) error {
 
 func (s *sender) sendChanges(ctx context.Context, page feed.Page) error {
 	if !s.tried { // it may have failed under the last leader for as long as these have waited
-		s.failing.extend(s.hook.Name, time.Now().Add(-page.Age), "has yet to take changes that were waiting when this sender began")
+		s.failing.extend(s.hook.Name, time.Now().Add(-page.Age), "has not yet accepted the changes that were waiting when this node began to send")
 	}
 	s.pending = len(page.Changes)
 	body, err := s.encode("changes", time.Unix(page.Changes[0].Time, 0), data{Changes: page.Changes})

@@ -90,7 +90,7 @@ func TestAnOutageOfPostgresIsToldFromAFailureOfTheReceiver(t *testing.T) {
 		r.add("a")
 		r.start(r.set.Send)
 		r.pass(time.Hour)
-		r.wantFindings("connection refused: see that the leader of shard 0 reaches PostgreSQL", finding.WebhookFailing)
+		r.wantFindings("connection refused: check that the leader of shard 0 reaches PostgreSQL", finding.WebhookFailing)
 		r.outage = nil
 		r.pass(feedBackoffMax)
 		r.wantFindings("")

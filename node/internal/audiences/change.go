@@ -41,7 +41,7 @@ func (sv *Service) Change(ctx context.Context, d saved.Definition, was uint64) (
 		}
 		// A refusal may be that of a repetition, if the leader's first reply was lost. Only the document tells.
 		if !sv.Document.Until(ctx, func() bool { return sv.Document.Newest().AudiencesRevision > command.After }) {
-			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read it"}
+			return d, &fault.Unknown{Reason: "this node has not learned whether the audience was changed: read the audience to find out"}
 		}
 		if now := definitionOf(sv.Document.Catalog(), d.Name); isSame(now, d) {
 			return now, nil

@@ -79,7 +79,7 @@ func (gd *Guard) SplitFindings() (found []finding.Finding) {
 	}
 	s, room := c.Document, sync.OnceValue(func() cluster.Room { return gd.Room(c) })
 	if topology.HasFormerSplitDefault(s.Settings) && gd.Peers.InForce(peers.VersionPreparedSplits) {
-		found = append(found, finding.New(finding.SplitsEarly, "cluster.split_at is 128MiB, the former default, which splits shards even where that only slows writes down"))
+		found = append(found, finding.New(finding.SplitsEarly, "cluster.split_at is 128MiB, the default of release 0.2.0, which splits shards even where that only slows writes down"))
 	}
 	wanted := s.ShardsMin
 	if s.Settings.SplitAuto {

@@ -85,7 +85,7 @@ func Brief(err error) error {
 	case errors.Is(err, transport.ErrNotSent):
 		return errors.New("cannot connect")
 	case PeerKind(err) == errcode.PeerUnknownRequest:
-		return errors.New("it runs an older program that does not know this request, and must be upgraded")
+		return errors.New("the node runs an older release that does not know this request, and must be upgraded")
 	}
 	return err
 }

@@ -151,7 +151,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 		found = true
 		if f.Code == finding.SegmentIncomplete {
 			if err := mn.Checks.AcceptIncomplete(ctx, state); err != nil {
-				return &fault.NotApplied{Reason: "nothing was dismissed, because PostgreSQL must know: " + pgurl.Discreet(err), RetryAfter: time.Second}
+				return &fault.NotApplied{Reason: "nothing was dismissed, because the dismissal could not be recorded in PostgreSQL: " + pgurl.Discreet(err), RetryAfter: time.Second}
 			}
 		}
 		if err := mn.Topology.Propose(ctx, cluster.Command{Finding: &finding.Change{Dismiss: new(mn.storable(f))}}); err != nil {
@@ -160,7 +160,7 @@ func (mn *Monitor) Dismiss(ctx context.Context, code, node string) error {
 		mn.Logger.Info("finding dismissed", "code", f.Code, "concerns", f.Node, "message", f.Message)
 	}
 	if !found {
-		return &fault.Refused{Reason: "there is no such finding, so nothing was dismissed: headcount status lists them"}
+		return &fault.Refused{Reason: "there is no such finding, so nothing was dismissed: headcount status lists the current findings"}
 	}
 	return nil
 }

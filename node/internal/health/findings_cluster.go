@@ -46,7 +46,7 @@ func (mn *Monitor) nodeFindings(state *cluster.State, reports map[string]peers.R
 			found = append(found, notReady(state.Nodes[id].State, r.NotReady).On(id))
 		}
 		if r.Understands() < peers.VersionFindings && len(r.Warnings) > 0 {
-			found = append(found, finding.New(finding.OlderNode, "it runs an older release, which warns: %s", strings.Join(r.Warnings, "; ")).On(id))
+			found = append(found, finding.New(finding.OlderNode, "the node runs an older release, which warns: %s", strings.Join(r.Warnings, "; ")).On(id))
 		}
 		releases = append(releases, releaseOf(r))
 	}
@@ -61,7 +61,7 @@ func urlFindings(state *cluster.State, reports map[string]peers.Report) (found [
 	copies := state.Settings.OutboxBytesMax > 0
 	for id, r := range reports {
 		if copies = copies || r.Copies; lacksURL(r) {
-			found = append(found, finding.New(finding.PostgresUnset, "it has no PostgreSQL URL, so it lists no members, and copies nothing of the shards that it leads").On(id))
+			found = append(found, finding.New(finding.PostgresUnset, "the node has no PostgreSQL URL, so it cannot list members or copy the shards that it leads").On(id))
 		}
 	}
 	if !copies {
@@ -122,12 +122,12 @@ func releaseOf(r peers.Report) string {
 }
 
 func nodeDown(node cluster.Node, diskWasFull, hasMajority bool) finding.Finding {
-	f := finding.New(finding.NodeDown, "it does not answer").On(node.ID)
+	f := finding.New(finding.NodeDown, "the node does not answer").On(node.ID)
 	if node.Silent {
-		f.Message = "it has not answered for cluster.replace_after, so its replicas move where they can"
+		f.Message = "the node has not answered for cluster.replace_after, so its replicas move to other nodes where possible"
 	}
 	if diskWasFull {
-		f.Message, f.Advice = f.Message+"; its disk was full when it was last heard", "make room on that disk, and start it"
+		f.Message, f.Advice = f.Message+"; its disk was full when it last reported", "make room on that disk, and start the node"
 	}
 	if hasMajority { // or no node can leave
 		f.Advice += "; if it is gone for good, run headcount leave --force " + node.ID
@@ -142,7 +142,7 @@ func notReady(state cluster.NodeState, reasons []string) finding.Finding {
 	if len(reasons) > reasonsMax {
 		text += "; and more, which its /readyz lists"
 	}
-	f := finding.New(finding.NodeNotReady, "it is not ready: %s", text)
+	f := finding.New(finding.NodeNotReady, "the node is not ready: %s", text)
 	if state == cluster.Joining || state == cluster.Leaving {
 		f.Severity = finding.Info
 	}
@@ -159,7 +159,7 @@ func shardFindings(state *cluster.State, reports map[string]peers.Report) (found
 		for _, id := range placed.Voters {
 			r, heard := reports[id]
 			if heard && len(r.NotReady) == 0 && !placed.New && !slices.Contains(placed.Arriving, id) && !r.Groups[name].IsCurrentVoter() {
-				found = append(found, finding.New(finding.ReplicaBehind, "its replica has not caught up with the leader, so the shard has one less to rely on").On(id).In(number))
+				found = append(found, finding.New(finding.ReplicaBehind, "the node's replica has not caught up with the leader, so the shard has one replica fewer to rely on").On(id).In(number))
 			}
 		}
 	}

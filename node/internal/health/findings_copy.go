@@ -80,9 +80,9 @@ func describeRoom(room peers.OutboxRoom) string {
 	case room.Used == 1:
 		return "an outbox is full, and its shard refuses writes"
 	case room.FullSeconds == 0:
-		return used + " and has not grown lately; once one is full, its shard refuses writes"
+		return used + " and has not grown lately; once an outbox is full, its shard refuses writes"
 	}
-	return fmt.Sprintf("%s, and at the present rate one is full in about %s; then its shard refuses writes", used, finding.Roughly(room.FullSeconds))
+	return fmt.Sprintf("%s, and at the present rate an outbox is full in about %s; then its shard refuses writes", used, finding.Roughly(room.FullSeconds))
 }
 
 // describeDiskRoom is describeRoom for disks that are smaller than the outbox's limit asks for.

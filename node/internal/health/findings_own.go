@@ -12,7 +12,7 @@ func (mn *Monitor) OwnFindings() []finding.Finding {
 	found := slices.Concat(mn.Topology.Findings(), mn.Peers.DetourFindings(), mn.Peers.SetBackFindings(), mn.Groups.Findings(), mn.vitalsFindings(), mn.Capacity.Findings(),
 		mn.Disks.Findings(), mn.Handover.Findings())
 	if mn.Resyncs.IsLoading() {
-		found = append(found, finding.New(finding.ResyncRunning, "it is running a resync, and all nodes refuse writes until that ends").On(mn.Self))
+		found = append(found, finding.New(finding.ResyncRunning, "the node is running a resync, and all nodes refuse writes until that ends").On(mn.Self))
 	}
 	if overdue := mn.overdue.Load(); overdue != nil {
 		found = append(found, *overdue...)

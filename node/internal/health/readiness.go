@@ -60,7 +60,7 @@ func (mn *Monitor) AssessService() (reasons, warnings []string) {
 	}
 	reasons, warnings = view.judge()
 	if nodes := len(c.Document.Nodes); view.inMinority && len(reasons) > 0 {
-		reasons = append(reasons, fmt.Sprintf("this node hears only %d of %d nodes, itself included, and may be cut off", nodes-len(missing), nodes))
+		reasons = append(reasons, fmt.Sprintf("this node is in contact with only %d of %d nodes, itself included, and may be cut off", nodes-len(missing), nodes))
 	}
 	reasons = append(mn.ownReasons(), reasons...)
 	if len(reasons) == 0 && !slices.Contains(mn.Groups.Cluster().Voters(), mn.Self) {

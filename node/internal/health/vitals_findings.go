@@ -65,16 +65,16 @@ func (a *alarms) update(node string, c condition) (found []finding.Finding) {
 		wanted := min(diskFreeFraction*float64(d.SizeBytes), float64(diskSpare+2*c.room.SnapshotBytes))
 		wanted = max(wanted, diskWarningFactor*float64(diskroom.Kept(*c.room)))
 		if a.disk.update(wanted/float64(max(d.FreeBytes, 1)), diskLevels) {
-			f := finding.New(finding.DiskLow, "its disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node)
+			f := finding.New(finding.DiskLow, "the node's disk has only %d MiB free, of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20).On(node)
 			if d.FreeBytes < diskFull {
-				f.Message = fmt.Sprintf("its disk is full, with %d MiB free of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20)
+				f.Message = fmt.Sprintf("the node's disk is full, with %d MiB free of %d MiB", d.FreeBytes>>20, d.SizeBytes>>20)
 			}
 			found = append(found, f)
 		}
 	}
 	if m := c.memory; m.BudgetBytes > 0 {
 		if fraction := float64(m.MembershipsBytes) / float64(m.BudgetBytes); a.memory.update(fraction, memoryLevels) && !c.memoryFull {
-			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB that it has for them", 100*fraction, m.BudgetBytes>>20).On(node))
+			found = append(found, finding.New(finding.MemoryLow, "memberships take %.0f%% of the %d MiB in the node's memory budget", 100*fraction, m.BudgetBytes>>20).On(node))
 		}
 	}
 	if shards, why := a.slowShards(c.shards); shards != nil {
@@ -95,10 +95,10 @@ func (a *alarms) slowShards(shards []shardWrites) (slow []int, why string) {
 	}
 	var reasons []string
 	if committing {
-		reasons = append(reasons, fmt.Sprint("many of its commits take more than ", commitSlow))
+		reasons = append(reasons, fmt.Sprint("many of the node's commits take more than ", commitSlow))
 	}
 	if queueing {
-		reasons = append(reasons, "its queue of waiting writes is filling (write.queue_bytes_max)")
+		reasons = append(reasons, "the node's queue of waiting writes is filling (write.queue_bytes_max)")
 	}
 	return slow, strings.Join(reasons, " and ")
 }

@@ -56,7 +56,7 @@ func (rd *Reader) Remains(ctx context.Context, r Freshness, ids [][]byte) (found
 		return found, err
 	}
 	if found.Stage == memberlists.Off && settings.OutboxBytesMax > 0 {
-		return found, &fault.Behind{Reason: "the cluster copies to PostgreSQL, but this node cannot look there: set its postgres.url, or ask another node"}
+		return found, &fault.Behind{Reason: "the cluster copies to PostgreSQL, but this node is not set up to read it: set its postgres.url, or ask another node"}
 	}
 	if found.Stage == memberlists.Copied {
 		if found, err = rd.MemberLists.Remains(ctx, ids); err != nil {

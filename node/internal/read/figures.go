@@ -46,7 +46,7 @@ var figuresQuery = query[figuresOf, figures]{peers.KindFigures, 2 * peers.Attemp
 	for _, at := range q.Ticks {
 		counts, kept := r.Machine.CountsAtTick(at, q.Titles)
 		if !kept {
-			return f, &fault.Behind{Reason: fmt.Sprintf("a replica does not have the tick of %d: ask again", at)}
+			return f, &fault.Behind{Reason: fmt.Sprintf("a replica has not yet applied the tick at Unix time %d: ask again", at)}
 		}
 		f.AtTicks = append(f.AtTicks, counts)
 	}

@@ -98,7 +98,7 @@ func (rd *Reader) awaitShard(ctx context.Context, shard uint32) error {
 			return &fault.Behind{Reason: fmt.Sprintf("this node knows no shard %d, and has not heard from the cluster lately: ask another node", shard)}
 		}
 	}
-	return &fault.Invalid{Reason: fmt.Sprintf("there is no shard %d here: the version is of another cluster, leave it out", shard)}
+	return &fault.Invalid{Reason: fmt.Sprintf("there is no shard %d here, so the version in Headcount-Min-Version comes from another cluster: leave the header out", shard)}
 }
 
 // reach does what [Reader.await] does with the shards of one core. It fails with errInFlux if they turn out to be too few.

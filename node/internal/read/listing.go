@@ -32,7 +32,7 @@ func (rd *Reader) ListSegments(ctx context.Context, r Freshness, q listing.Query
 	case rd.Listings <- struct{}{}:
 		defer func() { <-rd.Listings }()
 	case <-ctx.Done():
-		return listing.Page{}, busyf("this node is busy with other lists of segments: ask again, or another node")
+		return listing.Page{}, busyf("this node is busy with other lists of segments: try again, or ask another node")
 	}
 	all, err := steadily(rd, func() ([]SegmentCount, error) { return rd.core().unsortedCounts(least) })
 	if err != nil {

@@ -90,7 +90,7 @@ func admitLookups(answer transport.Handler) transport.Handler {
 			defer func() { <-places }()
 			return answer(ctx, payload)
 		case <-time.After(peers.AttemptTimeout):
-			return nil, busyf("it is answering %d lookups for other nodes already: ask fewer at once", peerLookupsMax)
+			return nil, busyf("the node is answering %d lookups for other nodes already: send fewer lookups at once", peerLookupsMax)
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
@@ -210,7 +210,7 @@ func lookUp[T any](ctx context.Context, rd *Reader, r Freshness, read func(conte
 	}
 	result, err := outOfFlux(ctx, rd, func() (T, error) { return read(ctx, rd.core(), least) })
 	if err != nil && errors.Is(err, ctx.Err()) {
-		return none, &fault.Behind{Reason: fmt.Sprintf("the lookup was given up, or not done within %v: ask again, for fewer users, or another node", readTimeout)}
+		return none, &fault.Behind{Reason: fmt.Sprintf("the lookup was canceled, or not done within %v: try again, look up fewer users, or ask another node", readTimeout)}
 	}
 	return result, err
 }

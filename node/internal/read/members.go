@@ -27,7 +27,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 		return nil, errNoCopy
 	}
 	if slices.ContainsFunc(q.Expr.Titles, draft.OfClient) {
-		return nil, &fault.Invalid{Reason: "the draft of an import cannot be listed: list the segment once the import has replaced it"}
+		return nil, &fault.Invalid{Reason: "the temporary segment of an import cannot be listed: list the segment once the import has replaced it"}
 	}
 	began, certain := rd.Clock.Certain()
 	r.Linearizable = r.Linearizable || !certain // entries have no time then, so nothing says how old a copy is that lacks them
@@ -105,7 +105,7 @@ func including(version []write.ShardIndex, snapshot pglayout.Progress) []write.S
 	return version
 }
 
-var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, and this node copies to none: " +
+var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, but this node has no PostgreSQL: " +
 	"set postgres.url on all nodes, and write the memberships again"}
 
 // judge returns the age of a snapshot, or a [memberlists.ErrBehind].
@@ -167,7 +167,7 @@ func (rd *Reader) OldestUncopied(ctx context.Context, at pglayout.Progress) (int
 			}
 		})
 		if err == nil && !known {
-			err = errors.New("PostgreSQL lacks writes that are in no outbox")
+			err = errors.New("PostgreSQL lacks writes that the cluster no longer holds for copying")
 		}
 		return oldest, err
 	})

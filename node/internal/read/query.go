@@ -91,7 +91,7 @@ func (u *unanswered) Error() string { return u.Unwrap().Error() }
 func (u *unanswered) Unwrap() error {
 	failures := strings.Join(u.failures, "; ")
 	if slices.Contains(u.kinds, errcode.PeerBusy) {
-		return busyf("no replica of shard %d has room for the read (%s)", u.shard, failures)
+		return busyf("no replica of shard %d has capacity for the read (%s)", u.shard, failures)
 	}
 	return &fault.Behind{Reason: fmt.Sprintf("no replica of shard %d answers (%s): ask again, and see /cluster", u.shard, failures)}
 }

@@ -141,15 +141,15 @@ func judgeHeavy(err error) (heavyOutcome, error) {
 	case err == nil:
 		return heavyDone, nil
 	case errors.As(err, new(queueFull)):
-		return heavyFull, busyf("%v: ask fewer at once, or another node", err)
+		return heavyFull, busyf("%v: send fewer such reads at once, or ask another node", err)
 	case errors.As(err, new(*fault.Behind)), errors.As(err, new(*fault.Busy)):
 		return heavyDisturbed, err
 	case errors.Is(err, fsm.ErrOverlapBusy):
-		return heavyDisturbed, busyf("%v: ask again, or another node", err)
+		return heavyDisturbed, busyf("%v: try again, or ask another node", err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return heavyTimedOut, busyf("the users were not counted within %v: ask for fewer or smaller segments, or when the node has less to do", heavyTimeout)
+		return heavyTimedOut, busyf("the users were not counted within %v: ask for fewer or smaller segments, or try again when the node is less busy", heavyTimeout)
 	case errors.Is(err, context.Canceled):
-		return heavyGivenUp, busyf("the count was given up, because the client has gone or this node stops: ask again, or another node")
+		return heavyGivenUp, busyf("the count was canceled, because the client has disconnected or this node is stopping: try again, or ask another node")
 	default:
 		return heavyFailed, err
 	}

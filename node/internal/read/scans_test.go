@@ -96,7 +96,7 @@ func TestAFullQueueRefusesClientsBeforeOtherNodes(t *testing.T) {
 		ctx, leave := context.WithCancel(t.Context())
 		var clients sync.WaitGroup
 		for range heavyReadsMax {
-			clients.Go(func() { wantBusy(t, scanFor(ctx, q, time.Hour), "given up") })
+			clients.Go(func() { wantBusy(t, scanFor(ctx, q, time.Hour), "canceled") })
 		}
 		synctest.Wait()
 		wantBusy(t, scanFor(ctx, q, 0), "32 overlaps and audiences")
@@ -110,7 +110,7 @@ func TestAFullQueueRefusesClientsBeforeOtherNodes(t *testing.T) {
 			wantBusy(t, err, words)
 		}
 		for range 2 * heavyPeerReadsMax { // with the reserve
-			clients.Go(func() { ask("given up") })
+			clients.Go(func() { ask("canceled") })
 		}
 		synctest.Wait()
 		ask("96 overlaps and audiences")
@@ -132,7 +132,7 @@ func TestAClientThatLeavesMakesRoomAtOnce(t *testing.T) {
 			ctx, leave := context.WithCancel(t.Context())
 			time.AfterFunc(patience, leave)
 			clients.Go(func() {
-				if wantBusy(t, scanFor(ctx, q, time.Hour), "given up"); time.Since(began) != patience {
+				if wantBusy(t, scanFor(ctx, q, time.Hour), "canceled"); time.Since(began) != patience {
 					t.Errorf("it left after %v, and its read ended after %v", patience, time.Since(began))
 				}
 			})
@@ -157,6 +157,6 @@ func TestAHeavyReadTimesOut(t *testing.T) {
 func TestAScanThatWritesDisturbMayBeRepeated(t *testing.T) {
 	q := newScanQueue(2)
 	err := q.clients.admit(t.Context(), &q.overlaps, func(context.Context) error { return fsm.ErrOverlapBusy })
-	wantBusy(t, err, "ask again")
+	wantBusy(t, err, "try again")
 	wantMetrics(t, q, `overlaps_total{outcome="disturbed"} 1`)
 }

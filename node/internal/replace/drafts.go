@@ -81,7 +81,7 @@ func (rp *Replacer) Findings() []finding.Finding {
 	}
 	f := finding.New(finding.DraftLeft, "an import or a resync has left temporary segments, %d in all: %s", len(*left), finding.Titles(*left))
 	if slices.ContainsFunc(*left, func(title string) bool { return draft.OwnerOf(title) == draft.Resync }) {
-		f = f.Advise("run headcount resync again, because the last one was cut off; remove those of an import with headcount empty")
+		f = f.Advise("run headcount resync again, because the last resync was cut off; remove the temporary segments of an import with headcount empty")
 	}
 	return []finding.Finding{f}
 }

@@ -85,7 +85,7 @@ func (rp *Replacer) Empty(ctx context.Context, title string) (fsm.Status, []writ
 	ctx, cancel := context.WithTimeout(ctx, rp.WriteTimeout)
 	defer cancel()
 	if err := rp.Checks.Emptied(ctx, title); err != nil { // a recovery may have left it incomplete
-		return status, version, &fault.Unknown{Reason: "the segment is empty, but may still count as incomplete, so repeat this: " + err.Error()}
+		return status, version, &fault.Unknown{Reason: "the segment is empty, but may still be marked as incomplete, so repeat the request: " + err.Error()}
 	}
 	return status, version, nil
 }

@@ -92,7 +92,7 @@ func (r *request) hasKey(key string) bool {
 
 var (
 	errUnderWay = &fault.Unknown{Reason: "the replacement is under way, and will be finished as soon as every shard takes writes"}
-	errQueued   = &fault.NotApplied{Reason: "another replacement is not done in all shards yet: see whether each has a leader", RetryAfter: time.Second}
+	errQueued   = &fault.NotApplied{Reason: "another replacement is not done in all shards yet: check that every shard has a leader", RetryAfter: time.Second}
 )
 
 // awaitTurn waits for the replacement that was under way at the last look.
@@ -119,7 +119,7 @@ func (rp *Replacer) propose(ctx context.Context, r *request) (state, error) {
 // proposal was taken.
 func (rp *Replacer) awaitRevision(ctx context.Context, r *request) error {
 	if !rp.Document.Until(ctx, func() bool { return rp.Document.Newest().Revision >= r.Number }) {
-		return &fault.Unknown{Reason: "the cluster's document has changed meanwhile: " + r.refusal.Reason}
+		return &fault.Unknown{Reason: "the cluster's state has changed meanwhile: " + r.refusal.Reason}
 	}
 	return nil
 }

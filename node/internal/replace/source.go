@@ -39,7 +39,7 @@ func (s segmentSource) check(ctx context.Context, r *request) (state, error) {
 	case count > 0:
 		return proposing, nil
 	case r.refusal != nil:
-		return done, &fault.Unknown{Reason: fmt.Sprintf("there is no segment %q any more: another request has used it, or an earlier attempt at this one", r.With)}
+		return done, &fault.Unknown{Reason: fmt.Sprintf("there is no segment %q any more: another request, or an earlier attempt at this request, has used it", r.With)}
 	case !r.synced: // the shards may be ahead of this node's document, which then lacks the key
 		r.synced = true
 		if err := s.Shards.SyncDocument(ctx); err != nil {

@@ -53,7 +53,7 @@ func (co *Coordinator) CheckReplace(ctx context.Context, id upload.ID, title str
 	case p.Stage != upload.Open:
 		return false, refusal(p.Stage, title)
 	case p.Memberships < sent:
-		cause := fmt.Sprintf("the cluster has only %d of its %d memberships: that number is wrong, or writes were lost in a restore", p.Memberships, sent)
+		cause := fmt.Sprintf("the cluster has only %d of the upload's %d memberships: the client's total is wrong, or writes were lost in a restore", p.Memberships, sent)
 		co.giveUp(ctx, id, "", cause)
 		return false, ended(id, cause)
 	}
@@ -72,11 +72,11 @@ func (co *Coordinator) Explain(ctx context.Context, r fsm.Record) error {
 func refusal(stage upload.Stage, title string) error {
 	switch stage {
 	case upload.NoRoom:
-		return fault.Refusedf("%q would be one segment more than cluster.segments_max: raise that, or empty a segment", title)
+		return fault.Refusedf("%q would exceed cluster.segments_max: raise that limit, or empty a segment", title)
 	case upload.Outdated:
 		return fault.Refusedf("%q was emptied, renamed, or replaced with a newer list after this upload began, and stays as it is", title)
 	case upload.Replaced:
-		return fault.Refusedf("this upload has replaced %q already, so its records for that change nothing", title)
+		return fault.Refusedf("this upload has replaced %q already, so further records for that segment change nothing", title)
 	default:
 		return fault.Refusedf("%q is not among the segments of this upload: name it first", title)
 	}

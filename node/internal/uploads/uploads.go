@@ -92,7 +92,7 @@ func (co *Coordinator) addTargets(ctx context.Context, id upload.ID, titles []st
 	status, _, err := co.Shards.WriteEverywhere(ctx, records...)
 	switch status {
 	case fsm.SegmentsFull:
-		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "too many uploads are waiting to replace one of these segments, or the open ones have named too many in all: wait until some have ended"}
+		return &fault.NotApplied{RetryAfter: 5 * time.Second, Reason: "too many uploads are waiting to replace one of these segments, or the open uploads name too many segments in total: wait until some uploads have ended"}
 	case fsm.Outdated:
 		return ended(id, unknownCause)
 	}
@@ -132,7 +132,7 @@ func (co *Coordinator) change(ctx context.Context, c cluster.UploadChange) error
 	return co.Topology.Propose(ctx, cluster.Command{Upload: &c})
 }
 
-const unknownCause = "its lease was over, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"
+const unknownCause = "its lease has expired, somebody has ended it or emptied its temporary segment, or the cluster was restored or resynchronized"
 
 func ended(id upload.ID, cause string) *fault.NotFound {
 	return &fault.NotFound{Reason: fmt.Sprintf("upload %s has ended and changes nothing more, so begin a new one: %s", id, cause)}

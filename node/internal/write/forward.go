@@ -27,7 +27,7 @@ const (
 	forwardOpen        = 4 // the reason: it may take effect yet
 	forwardOutboxFull  = 5 // nothing
 	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a portion
-	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound; only from version 18 on
+	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound; only from release 0.6.0 (protocol version 19) on
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no

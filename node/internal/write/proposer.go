@@ -119,7 +119,7 @@ func (p *proposer) enqueue(s *submission) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.mu.open {
-		return notProposed("this node does not lead")
+		return notProposed("this node does not lead the shard")
 	}
 	if p.mu.bytes+len(s.batch.Records) > submittedBytesMax {
 		return notProposed("too many batches wait at the leader")
@@ -193,7 +193,7 @@ func (p *proposer) setOpen(open bool) {
 	}
 	p.mu.Unlock()
 	if !open {
-		refuse(waiting, notProposed("this node leads no more"))
+		refuse(waiting, notProposed("this node no longer leads the shard"))
 	}
 }
 
