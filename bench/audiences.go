@@ -142,7 +142,7 @@ func measureQuestions(ctx context.Context, clusters []*store, questions []questi
 // measureLatency measures writes at a fixed rate, alone and beside clients that ask all questions about the present
 // again and again. A program without audiences is asked for overlaps.
 func (c *audiencesCommand) measureLatency(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
-	questions = slices.DeleteFunc(slices.Clone(questions), func(q question) bool { return q.form == later }) // renewals change those
+	questions = slices.DeleteFunc(slices.Clone(questions), func(q question) bool { return q.form == later }) // renewals change the answers to these questions
 	var turns []drive.Turn
 	for _, s := range clusters {
 		var calls []drive.Call

@@ -28,7 +28,7 @@ const (
 	defaultLifetime = 14 * daySeconds // as in cluster.yml
 
 	// What the population has left before the day: all were last seen one to two days ago. At the rates measured, a day has
-	// several times as many writes as there are memberships. A later expiry is that of a write.
+	// several times as many writes as there are memberships. An expiry beyond this range comes from a write.
 	heldLifetimeMin = defaultLifetime - 2*daySeconds
 	heldLifetimeMax = defaultLifetime - daySeconds
 )
@@ -136,7 +136,7 @@ func (r *dayRun) stop() {
 	}
 }
 
-// expiry is that of a membership before the day.
+// expiry returns the expiry that a membership has before the day begins.
 func (r *dayRun) expiry(m population.Membership) int64 {
 	return r.filled + heldLifetimeMin + m.Lifetime*(heldLifetimeMax-heldLifetimeMin)/population.LifetimeMax
 }

@@ -34,7 +34,7 @@ type slowDiskFigures struct {
 	Sent           int     `json:"sent"` // writes since the fault, each once
 	Failed         int     `json:"failed"`
 	FailedSeconds  float64 `json:"failedSeconds"`  // from the fault until the last write that failed was due
-	StalledSeconds float64 `json:"stalledSeconds"` // the same for those that failed or stalled
+	StalledSeconds float64 `json:"stalledSeconds"` // the same for the writes that failed or stalled
 	HealthyP99     float64 `json:"healthyP99Milliseconds"`
 	LaterP99       float64 `json:"laterP99Milliseconds"` // a failed write counts as the whole timeout
 }

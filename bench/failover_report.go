@@ -18,8 +18,8 @@ type failoverReport struct {
 	SlowDisks   []slowDiskFigures `json:"slowDisks,omitempty"`
 }
 
-// failoverFigures are those of one kind of fault. Latencies are from when a write was due until
-// it was acknowledged, and trouble is that of single attempts.
+// failoverFigures are the results for one kind of fault. Latencies are from when a write was due until
+// it was acknowledged, and trouble is counted for each attempt.
 type failoverFigures struct {
 	drive.Figures
 	Kind             string    `json:"kind"`

@@ -22,7 +22,7 @@ var firstNodes = []int{0, 1, 2}
 
 // measureSnapshots measures a snapshot, the restarts at both ends of its life, and writes beside snapshots.
 //
-// The restart before a snapshot is due comes last, and is that of the node whose snapshot was measured. The last
+// The restart before a snapshot is due comes last, and restarts the node whose snapshot was measured. The last
 // snapshot of another may be from the middle of the fill: smaller, and so followed by less log.
 func (c *growCommand) measureSnapshots(ctx context.Context, w *watched) error {
 	defer w.watchWriting(ctx, "renewing")()

@@ -94,7 +94,7 @@ func (c *loadCommand) runSeries(ctx context.Context, errs io.Writer) (_ report.R
 	return found, nil
 }
 
-// seriesAddresses returns those that --through names. The addresses are in the order of the nodes' numbers.
+// seriesAddresses returns the addresses that --through selects. The addresses are in the order of the nodes' numbers.
 func (c *loadCommand) seriesAddresses(ctx context.Context, service *drive.Service, addresses []string) ([]string, error) {
 	if c.series.through == "all" {
 		return addresses, nil

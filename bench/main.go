@@ -1,4 +1,4 @@
-// Command bench measures what a cluster takes, beside what this machine could give.
+// Command bench measures the load that a cluster can take, and compares it with the limits of this machine.
 //
 //	go run ./bench load                 writes to a cluster, by turns with a handler that does nothing
 //	go run ./bench load --headcount OLD --against NEW --runs 5

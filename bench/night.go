@@ -130,7 +130,7 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	return r.checkEvents(ctx, page.Next)
 }
 
-// command runs one of the program that is measured.
+// command runs a subcommand of the measured program against the first node.
 func (r *nightRun) command(ctx context.Context, name string, args ...string) error {
 	said, err := exec.CommandContext(ctx, r.nodes.Program, append([]string{name, "--url", r.cluster.URLs()[0]}, args...)...).CombinedOutput()
 	if err != nil {
@@ -139,7 +139,7 @@ func (r *nightRun) command(ctx context.Context, name string, args ...string) err
 	return nil
 }
 
-// resync times one of many small segments. Each has lost a row, so verify fails unless all were loaded.
+// resync times a resync of many small segments. Each segment has lost a row, so verify fails unless all were loaded.
 func (r *nightRun) resync(ctx context.Context) error {
 	file := filepath.Join(r.nodes.Dir, "list.csv")
 	if err := r.writeList(file, func(i int) string { return fmt.Sprint("resync-", i%r.segments) }); err != nil {
@@ -291,7 +291,7 @@ func (r *nightRun) watchList(ctx context.Context) error {
 	return err
 }
 
-// checkEvents wants one for each member who was exchanged. It passes over the users of single writes.
+// checkEvents expects one event for each member who was exchanged. It ignores the users of single writes.
 func (r *nightRun) checkEvents(ctx context.Context, after string) error {
 	want, exchanged := map[string]string{}, r.members/nightExchanged
 	for i := range exchanged {

@@ -107,7 +107,7 @@ func (c *clusterOptions) starts() *local.Options {
 	return &c.nodes
 }
 
-// addressOf returns host:port of a base URL, behind https:// if it has that.
+// addressOf returns host:port of a base URL, with the prefix https:// if the URL has that scheme.
 func addressOf(base string) (string, error) {
 	u, err := url.Parse(strings.TrimSpace(base))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || strings.Trim(u.Path, "/") != "" || u.RawQuery != "" {

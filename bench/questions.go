@@ -30,7 +30,7 @@ const (
 	ranking             // the segments that they are in most
 )
 
-// question is one that is timed.
+// question is a query whose answer is timed.
 type question struct {
 	text string
 	form form
@@ -39,7 +39,7 @@ type question struct {
 	want  audience.Result
 }
 
-// populations are those of bench audiences and bench grow, by name.
+// populations holds, by name, the populations that bench audiences and bench grow can measure.
 var populations = map[string]struct {
 	generate  func(scale float64) *population.Population
 	questions []question

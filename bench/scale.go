@@ -121,7 +121,7 @@ func (c *scaleCommand) measureSize(ctx context.Context, size clusterSize, held h
 	return clusters, nil
 }
 
-// start starts one of the clusters that run side by side, which number tells apart.
+// start starts one of the clusters that run side by side. Each has its own number, which selects its ports.
 func (c *scaleCommand) start(ctx context.Context, program string, size clusterSize, number int) (*store, error) {
 	o := c.storeOptions
 	o.nodes.Nodes = size.nodes

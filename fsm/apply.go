@@ -245,7 +245,7 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	case OpSuppress:
 		return st.suppress(u)
 	case OpUnsuppress:
-		return st.unsuppress(u.key), true // PostgreSQL may have one that a restored shard lacks
+		return st.unsuppress(u.key), true // PostgreSQL may have a suppression that a restored shard lacks
 	case OpEmpty:
 		st.outdate(u.record.Segment, allUploads)
 		return st.empty(u.record.Segment), true // PostgreSQL may have expired rows of it

@@ -44,7 +44,7 @@ func TestEverEarlierBuckets(t *testing.T) {
 
 // The last bucket that there is can be counted, drained and restored.
 func TestLastBucketThereIs(t *testing.T) {
-	const last = math.MaxUint32 - 1 // the next is that of permanent memberships
+	const last = math.MaxUint32 - 1 // the next bucket holds the permanent memberships
 	config := shardConfig
 	config.BucketSeconds = 1
 	config.Born = last - 1_000

@@ -146,7 +146,7 @@ func repeatFrame(r *rand.Rand, frames []frame) []frame {
 }
 
 // saysTheSame reports whether two snapshots hold one state. A leaf can be written in several ways, and a snapshot
-// without members is one of version 5 after its first frame. The older format has only one way.
+// without members equals a snapshot of version 5 after its first frame. The older format has only one way.
 func saysTheSame(a, b []byte) bool {
 	var written [2]bytes.Buffer
 	for i, data := range [][]byte{a, b} {

@@ -54,7 +54,7 @@ type restorer struct {
 	config   Config
 	state    *state
 	byNumber map[uint64]*restoredSegment
-	extended bool   // the state is that of version 6 or later
+	extended bool   // the state has the format of version 6 or later
 	first    byte   // the version of the first header, if there are two
 	opened   uint32 // and its watermark
 	older    olderReader

@@ -69,7 +69,7 @@ type snapshot struct {
 	history    []keptPoint
 	members    int64
 	digest     uint64
-	// watermark is the one of the snapshot's index: members at or below it are
+	// watermark is the watermark at the snapshot's index: members at or below it are
 	// left out.
 	watermark uint32
 	unswept   bool // the table may have such members, or those of emptied segments

@@ -20,7 +20,7 @@ const (
 
 // parcel is memberships on their way into a snapshot.
 type parcel struct {
-	older   bool // they go into one of version 8 or earlier
+	older   bool // the snapshot has version 8 or earlier
 	count   int
 	leaves  []byte
 	members []table.Membership // in place of leaves, if older
@@ -102,7 +102,7 @@ func (s *snapshot) readMembers(v view, p *parcel) (more bool) {
 	return !v.Done()
 }
 
-// isGarbage reports whether a membership is one that the sweep will remove. Files have none of those, because their
+// isGarbage reports whether the sweep will remove a membership. Files have no such memberships, because their
 // users may have been erased since.
 func (s *snapshot) isGarbage(x table.Membership) bool {
 	if len(s.seeds) > 0 {

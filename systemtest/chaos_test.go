@@ -43,9 +43,9 @@ type chaos struct {
 	began     time.Time
 	length    time.Duration
 
-	busy    map[*harness.Node]bool // something happens to it, or it is down
+	busy    map[*harness.Node]bool // the nodes that have a fault or are down
 	guest   *harness.Node          // joins and leaves
-	leaving bool                   // the guest was asked to
+	leaving bool                   // the guest was asked to leave
 
 	made                   map[string]int
 	splits, progressChecks int

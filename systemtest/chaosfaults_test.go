@@ -22,7 +22,7 @@ type chaosKind struct {
 	alone bool                // nothing else at the same time
 }
 
-// kinds returns those whose names contain one of the given words, separated by commas.
+// kinds returns the kinds of fault whose names contain one of the given words, separated by commas.
 func (c *chaos) kinds(wanted string) []chaosKind {
 	kinds := []chaosKind{
 		{name: "pause", begin: c.pauseSome},

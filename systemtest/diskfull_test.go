@@ -83,7 +83,7 @@ func TestAnOutageFillsTheDisks(t *testing.T) {
 	database.Stop()
 	stopErasing := keepErasing(t, n)
 
-	// At a rate at which the outbox would last for an hour, the estimate is that of the disks.
+	// At a rate at which the outbox would last for an hour, the disks set the estimate.
 	harness.Eventually(t, time.Minute, "an estimate", func() error {
 		add()
 		var status struct {

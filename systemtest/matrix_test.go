@@ -43,7 +43,7 @@ func (o matrixOperation) cases() (all []matrixCase) {
 	return all
 }
 
-// chosenCases returns those whose names match HEADCOUNT_SYSTEMTEST_MATRIX, or else one of each operation.
+// chosenCases returns the cases whose names match HEADCOUNT_SYSTEMTEST_MATRIX, or else one case of each operation.
 func chosenCases(t *testing.T) (chosen []matrixCase) {
 	pattern := os.Getenv("HEADCOUNT_SYSTEMTEST_MATRIX")
 	if pattern == "" {

@@ -37,7 +37,7 @@ type importGate struct {
 	holds atomic.Int64 // this request and the later ones
 	came  atomic.Int64 // the latest request
 
-	shortLease atomic.Bool // the upload gets one of five seconds
+	shortLease atomic.Bool // the upload gets a lease of five seconds
 	upload     atomic.Pointer[string]
 }
 

@@ -127,7 +127,7 @@ func TestOrderByOfTheAPIAndTheImport(t *testing.T) {
 	}
 }
 
-// The configuration is that of the manual. One record is bad, and the leader is killed.
+// The configuration comes from the manual. One record is bad, and the leader is killed.
 func TestSyslogNgOfTheManual(t *testing.T) {
 	program := harness.Installed(t, "syslog-ng")
 	harness.ParallelLight(t)

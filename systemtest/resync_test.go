@@ -50,7 +50,7 @@ func wantRefused(t *testing.T, n *harness.Node, ids []string) {
 	}
 }
 
-// The steps are those of docs/RECOVERY.md.
+// The steps come from docs/RECOVERY.md.
 func TestResyncAfterARestore(t *testing.T) {
 	harness.ParallelHeavy(t)
 	database, file, want := postgres.NewDatabase(t), filepath.Join(t.TempDir(), "backup"), workload.Model{}

@@ -184,7 +184,7 @@ func (c *Cluster) startNode(id string) error {
 	return err
 }
 
-// processes lists those of the nodes that were started, in order.
+// processes lists the processes of the nodes that were started, in order.
 func (c *Cluster) processes() (list []*Process) {
 	for _, id := range c.ids() {
 		if node := c.nodes[id]; node != nil {
@@ -194,7 +194,7 @@ func (c *Cluster) processes() (list []*Process) {
 	return list
 }
 
-// Pids are those of the nodes in order, and then of PostgreSQL if the cluster has its own.
+// Pids returns the process IDs of the nodes in order, and then of PostgreSQL if the cluster has its own.
 func (c *Cluster) Pids() (list []int) {
 	for _, node := range c.processes() {
 		list = append(list, node.Pid())

@@ -1,7 +1,7 @@
-// Package testenv decides what becomes of a test on a machine that lacks a program or a privilege.
-// A developer may do without it. Where CI is set the test fails, so a pass there means that all of it ran.
+// Package testenv skips or fails a test on a machine that lacks a program or a privilege.
+// The test is skipped unless CI is set. With CI set it fails, so a pass there means that no test lacked anything.
 //
-// It also has what the tests of several packages share, such as [Proxy].
+// The package also has helpers that the tests of several packages share, such as [Proxy].
 package testenv
 
 import (

@@ -24,7 +24,7 @@ const (
 	Strict Form = "strict"
 )
 
-// Forms lists them.
+// Forms lists every form of a bulk request.
 var Forms = []Form{NDJSON, Array, Gzip, Zstd, Strict}
 
 // Bodies are bulk requests that are made beforehand, and sent again and again. So a sender that is refused costs the

@@ -32,7 +32,7 @@ func zipf(segments int) []uint16 {
 	return table
 }
 
-// Membership is one that was drawn. In names the numbers follow a prefix.
+// Membership is a membership drawn for a write. A user's ID and a segment's title are a prefix followed by the number.
 type Membership struct {
 	User, Segment uint32
 	Expiry        int64 // Unix seconds

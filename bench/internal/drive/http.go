@@ -19,7 +19,7 @@ const (
 	ErrorPause = 100 * time.Millisecond
 )
 
-// Connection is one to a node, with one request under way at most, which is sent once.
+// Connection is an HTTP connection to a node. It has at most one request under way, and never repeats a request.
 type Connection struct {
 	client    fasthttp.HostClient
 	read, add fasthttp.Request

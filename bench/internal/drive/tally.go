@@ -29,7 +29,7 @@ type Outcome uint8
 const (
 	NotApplied   Outcome = iota // the reply says so, or it was never sent
 	Unknown                     // it may have been applied, in part too
-	Acknowledged                // all of it
+	Acknowledged                // the whole request was applied
 )
 
 // Tally is what came of the requests of one worker.
@@ -37,7 +37,7 @@ type Tally struct {
 	latency      *hdrhistogram.Histogram // of the requests done, in microseconds
 	sent         uint64                  // requests, whatever came of them; reads too
 	done         uint64                  // requests answered with 200 or 201
-	acknowledged uint64                  // writes in them
+	acknowledged uint64                  // writes in the requests that done counts
 	statuses     [statusMax + 1]uint64   // replies by status
 	trouble      map[string]*trouble     // by kind
 	reads        *Tally                  // of the reads among the writes; nil: none

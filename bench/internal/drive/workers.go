@@ -1,7 +1,7 @@
-// Package drive sends load to a service, and counts what comes of it.
+// Package drive sends load to a service, and counts the replies.
 //
 // [Workers] have a [Sender] each, which a [Service] opens. They draw memberships as a [Workload] says, send them when a
-// [Pace] has a request due, and count the replies in a [Tally] each. The sum of those is [Figures].
+// [Pace] has a request due, and count the replies in a [Tally] each. [Figures] sums the tallies.
 package drive
 
 import (

@@ -37,7 +37,7 @@ type Workload struct {
 	Source func() Membership      // what all workers send in place of what they draw; nil: nothing
 
 	As  tools.Credentials
-	TLS *tls.Config // made of them
+	TLS *tls.Config // made from the credentials in As
 }
 
 // SendAs has the requests sent with credentials.

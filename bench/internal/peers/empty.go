@@ -22,12 +22,12 @@ import (
 const EmptyCommand = "empty"
 
 const (
-	EmptyPort         = 40      // of the first one, above the cluster's
+	EmptyPort         = 40      // the first process's port, as an offset from the cluster's
 	emptyBodyBytesMax = 4 << 20 // above the largest request of a load
 )
 
-// StartEmpty starts processes that do nothing but to reply with so many bytes, and to write the request into a file
-// and sync it if one is given. The credentials are those of a local cluster. If that has TLS, so have the processes,
+// StartEmpty starts processes that only reply with replyBytes bytes. If syncFile is given, they also write each request
+// to that file and sync it. The credentials belong to a local cluster. If that cluster uses TLS, so do the processes,
 // with the certificate of its first node.
 func StartEmpty(ctx context.Context, as tools.Credentials, port, processes, replyBytes int, syncFile string) (*drive.Service, error) {
 	program, err := os.Executable()

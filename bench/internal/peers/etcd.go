@@ -81,7 +81,7 @@ func etcdCommands(o Setup) (commands [][]string, endpoints []string) {
 
 // etcdSender puts a key, or many in a transaction, over gRPC, of which a request without streams
 // is a POST over HTTP/2 (grpc.io, "gRPC over HTTP2"); so no other client is needed. The messages
-// are those of etcd's rpc.proto.
+// come from etcd's rpc.proto.
 type etcdSender struct {
 	ctx      context.Context
 	client   *http.Client

@@ -1,4 +1,4 @@
-// Package peers starts what Headcount is compared with, and sends memberships to it: Redis, PostgreSQL, etcd, and a
+// Package peers starts the systems that Headcount is compared with, and writes to them: Redis, PostgreSQL, etcd, and a
 // handler that does nothing.
 package peers
 
@@ -22,9 +22,9 @@ type Peer struct {
 	Durability string // what of a write is safe when it is acknowledged
 	Copies     int    // of every membership
 
-	// Missing says what has to be installed before it can be started; "": nothing.
+	// Missing says what has to be installed before the peer can be started; "": nothing.
 	Missing func() string
-	// Start starts it. It ends with its service, and with this process.
+	// Start starts the peer, which ends with its service, and with this process.
 	Start func(ctx context.Context, o Setup) (*drive.Service, error)
 }
 
@@ -37,7 +37,7 @@ type Setup struct {
 	Timeout time.Duration // of a request to etcd; 0: none
 }
 
-// All lists them in the order in which they are measured.
+// All lists the peers in the order in which they are measured.
 func All() []Peer {
 	return []Peer{
 		emptyPeer("empty", "none: nothing is kept", false),

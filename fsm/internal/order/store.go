@@ -45,7 +45,7 @@ func (v Value) Before(w Value) bool {
 	return v.Order < w.Order || v.Order == w.Order && !v.Removal && w.Removal
 }
 
-// header is what a store has beside its values. Its layout is that of snapshots.
+// header is what a store has beside its values. Snapshots store it in the same layout.
 type header struct {
 	Followed    int64  // the log's time, in Unix seconds
 	Clock       uint32 // seconds

@@ -9,7 +9,7 @@ import (
 const (
 	// depthMin is at least headBits, so that the keys of a leaf share their Hi.
 	depthMin = 12
-	// depthMax is that of two billion leaves, more than an arena holds.
+	// depthMax allows two billion leaves, more than an arena holds.
 	depthMax = 31
 )
 

@@ -35,8 +35,8 @@ const (
 	bucketsAway = 1 << 27
 )
 
-// Admits reports whether a membership from a file is one that leaves can hold together with all others that are admitted
-// around the same bucket. [Table.ExpectAbove] must not be told a lower one.
+// Admits reports whether leaves can hold a membership from a file together with all others that are admitted
+// around the same bucket. [Table.ExpectAbove] must not be told a lower bucket.
 func Admits(around uint32, segment uint32, bucket uint64) bool {
 	return segment < segmentsMax && (bucket == Never || isNear(around, bucket))
 }

@@ -1,6 +1,6 @@
 // Package limp makes a child process slow without ending it, for tests and benchmarks.
 //
-// Each fault lasts until its repair function is called. That may be called again, and after the process has ended.
+// Each fault lasts until its repair function is called. The function may be called twice, or after the process has ended.
 package limp
 
 import (

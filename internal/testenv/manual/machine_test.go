@@ -62,7 +62,7 @@ func needPrograms(t *testing.T, programs ...string) {
 	}
 }
 
-// environment is that of a reader who has no cluster, database or proxy of their own, and no colors.
+// environment returns the environment variables of a reader who has no cluster, database or proxy of their own, and no colors.
 func environment() []string {
 	inherited := slices.DeleteFunc(os.Environ(), func(variable string) bool {
 		return strings.HasPrefix(variable, "HEADCOUNT_") || strings.HasPrefix(variable, "PG") ||

@@ -19,7 +19,7 @@ import (
 // Suite is a list of tests.
 type Suite []func(*testing.T)
 
-// Names returns those that -run takes.
+// Names returns the names of the suite's tests, as go test -run takes them.
 func (s Suite) Names() (names []string) {
 	for _, test := range s {
 		qualified := runtime.FuncForPC(reflect.ValueOf(test).Pointer()).Name()

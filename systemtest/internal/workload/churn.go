@@ -21,7 +21,7 @@ const (
 	largeSegment    = Unmodelled + "large"    // has more than the 5,000 rows that a flush replaces
 )
 
-// ChurnSegments are those that a [Churn] changes.
+// ChurnSegments are the segments that a [Churn] changes.
 var ChurnSegments = []string{mixedSegment, expiringSegment, passedSegment, smallSegment, largeSegment}
 
 // Churn has users enter and leave segments in every way but by erasure. A reader of the feed that misses an erasure

@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package workload writes to a cluster, remembers what was acknowledged, and compares the cluster with that.
+// Package workload writes to a cluster, records the acknowledged writes, and compares the cluster with them.
 //
 // [Start] runs a load of mixed writes over all nodes. Each writer owns its users, sends one write at a time, and
 // repeats it on the next node until it is acknowledged, so at the end the plain map of acknowledged writes, the

@@ -26,7 +26,7 @@ const (
 	reserve = 30
 )
 
-// ListWatchSegments are those that a [ListWatch] writes. A test may empty them, in this order.
+// ListWatchSegments are the segments that a [ListWatch] writes. A test may empty them, in this order.
 var ListWatchSegments = []string{listedSegment, optOutSegment}
 
 // exclusions are the ways in which a user leaves the audience.

@@ -28,7 +28,7 @@ func WatchStalls(t testing.TB) (longest func() time.Duration) {
 		}
 	}()
 	return func() time.Duration {
-		time.Sleep(2 * every) // so that one that has just ended is seen
+		time.Sleep(2 * every) // so that a stall that has just ended is seen
 		return time.Duration(most.Load())
 	}
 }
