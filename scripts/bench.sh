@@ -2,7 +2,7 @@
 # Runs a short form of every measurement, one after the other, and gathers what they print in
 # bench/results/bench.md, their figures as JSON beside it.
 #
-#   scripts/bench.sh [long]     long: hours, with the numbers of runs that figures worth keeping need
+#   scripts/bench.sh [long]     long: hours, with enough runs for figures worth keeping
 #
 # Uses ports 8100 to 8150 on 127.0.0.1. Exit status 1 if any measurement failed; the others are made
 # all the same.

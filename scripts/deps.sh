@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs what the Go toolchain cannot bring itself, where it is missing.
+# Installs the named programs, which the Go toolchain does not provide, if they are missing.
 #
 #   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
 #

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# What can be found without running anything. scripts/errcheck.txt lists calls whose errors may be ignored.
+# Runs the static checks, for make lint. scripts/errcheck.txt lists calls whose errors may be ignored.
 # scripts/api has a file for each release whose exported Go API must keep working.
 set -euo pipefail
 cd "$(dirname "$0")/.."

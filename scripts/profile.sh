@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Renews default.pgo: what the nodes of a cluster spend their time with under every kind of load,
-# and the state machine under its benchmarks. Go compiles headcount with it. Two minutes; uses ports
+# Renews default.pgo: a CPU profile of the nodes of a cluster under every kind of load,
+# and of the state machine under its benchmarks. Go compiles headcount with it. Two minutes; uses ports
 # 8100 to 8130 on 127.0.0.1, and PostgreSQL's server programs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
