@@ -36,7 +36,7 @@ func connectionBudget(c config.Postgres, logger *slog.Logger) *pgurl.Budget {
 		return pgurl.NewBudget(c.ConnectionsMax)
 	}
 	if inURL < pgurl.BudgetMin {
-		logger.Warn("pool_max_conns in the URL of PostgreSQL is less than a node needs, and is raised: remove it, and set postgres.connections_max",
+		logger.Warn("pool_max_conns in PostgreSQL's URL is too low, so the node uses more connections: remove the parameter, and set postgres.connections_max",
 			"given", inURL, "used", pgurl.BudgetMin)
 	}
 	return pgurl.NewBudget(min(inURL, c.ConnectionsMax))
@@ -44,7 +44,7 @@ func connectionBudget(c config.Postgres, logger *slog.Logger) *pgurl.Budget {
 
 func openSink(c config.Postgres, budget *pgurl.Budget, keep time.Duration, dir string, logger *slog.Logger) (*pgsink.Sink, error) {
 	if c.URL == "" {
-		logger.Warn("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
+		logger.Info("users are not copied to PostgreSQL: set postgres.url or " + config.PostgresURLEnv + " to change that")
 		return nil, nil
 	}
 	// Overlapping flushes wait for each other, so all of them must get a connection beside two comparisons of segments.
@@ -88,7 +88,7 @@ func nodeOptions(c *config.Config, self config.Node, join string, peer net.Liste
 				}
 			}
 			if err := sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox, forks...); err != nil {
-				logger.Error("copying to PostgreSQL ended: users of this shard wait in the outbox", "shard", shard, "err", err)
+				logger.Error("copying to PostgreSQL has stopped: this shard's writes wait in the outbox", "shard", shard, "err", err)
 			}
 		}
 		o.CopyFailure, o.CopyWait, o.Database, o.Feed, o.MembersURL = sink.Failure, sink.Wait, sink.Database(), sink.Feed(), c.Postgres.URL

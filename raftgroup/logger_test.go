@@ -7,6 +7,8 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -21,8 +23,9 @@ func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
 		err     error
 		want    string // "": nothing is logged
 	}{
-		{"failed to heartbeat to", errors.New("connection refused"), "WARN"},
-		{"failed to make requestVote RPC", errors.New("EOF"), "WARN"},
+		{"failed to heartbeat to", errors.New("connection refused"), ""},
+		{"failed to make requestVote RPC", errors.New("EOF"), ""},
+		{"failed to install snapshot", errors.New("i/o timeout"), "WARN"},
 		{"failed to appendEntries to", fmt.Errorf("read: %w", net.ErrClosed), ""},
 		{"peer has newer term, stopping replication", nil, ""},
 		{"failed to decode incoming command", raft.ErrTransportShutdown, ""},
@@ -37,6 +40,38 @@ func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
 		got := log.String()
 		if c.want == "" && got != "" || c.want != "" && (!strings.Contains(got, "level="+c.want) || !strings.Contains(got, c.message)) {
 			t.Errorf("%s: %v is logged as %q, want level %q", c.message, c.err, got, c.want)
+		}
+	}
+}
+
+func TestRoutineTroubleIsAWarningOnlyIfItLasts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log syncBuffer
+		logger := raftLogger(slog.New(slog.NewTextHandler(&log, nil))).Named("shard-0")
+		wantWarnings := func(want int, outage time.Duration) {
+			t.Helper()
+			log.Reset()
+			for began := time.Now(); time.Since(began) < outage; time.Sleep(time.Second) {
+				logger.Error("failed to heartbeat to", "peer", "n2", "error", "connection refused")
+			}
+			if got := strings.Count(log.String(), "level=WARN"); got != want {
+				t.Errorf("%d warnings in an outage of %v, want %d:\n%s", got, outage, want, log.String())
+			}
+			time.Sleep(2 * endedAfter)
+		}
+		wantWarnings(0, lastingAfter/2)
+		wantWarnings(2, lastingAfter+repeatAfter+repeatAfter/2)
+		wantWarnings(0, lastingAfter/2)
+	})
+}
+
+func TestOnlyAnElectionAfterALostLeaderIsAWarning(t *testing.T) {
+	var log syncBuffer
+	logger := raftLogger(slog.New(slog.NewTextHandler(&log, nil))).Named("shard-0")
+	for _, leader := range []string{"", "n2"} {
+		logger.Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress(leader), "last-leader-id", raft.ServerID(leader))
+		if warned := strings.Contains(log.String(), "level=WARN"); warned != (leader != "") {
+			t.Errorf("after the leader %q, the log has %q", leader, log.String())
 		}
 	}
 }
