@@ -1,17 +1,37 @@
-# The configuration of a Headcount cluster. This example runs three nodes on one machine,
-# each as a separate process:
+# The configuration of a Headcount cluster. All nodes must have the same file.
+#
+# Most clusters set only these keys, and only "nodes" is required:
+#
+#   nodes:                          # the addresses and the data directory of each node
+#     - {id: n1, http: "10.0.0.1:8000", peer: "10.0.0.1:8010", gossip: "10.0.0.1:8020", data: /var/lib/headcount}
+#     - {id: n2, http: "10.0.0.2:8000", peer: "10.0.0.2:8010", gossip: "10.0.0.2:8020", data: /var/lib/headcount}
+#     - {id: n3, http: "10.0.0.3:8000", peer: "10.0.0.3:8010", gossip: "10.0.0.3:8020", data: /var/lib/headcount}
+#   postgres:
+#     url: postgres://headcount@db.example.com/headcount  # set it before the first write
+#     retention: 30d                # how long the rows of expired memberships are kept
+#   write:
+#     memory_bytes_max: 8GiB        # the memory that each node may use
+#     expiry_step: 1h               # if you tag users on every page view
+#   backup:
+#     to: /mnt/backups/headcount    # where scheduled backups are written
+#
+# A cluster on a shared network also needs TLS and tokens. "headcount init" writes a short
+# file with those too: see docs/PRODUCTION.md.
+#
+# You can ignore the rest of this file at first. It is the reference.
+
+# Below, every key has its default value, which also applies if you leave the key out. The
+# three nodes run on one machine, each as a separate process:
 #
 #   headcount serve --config cluster.yml --node n1    # likewise for n2 and n3
 #
 # ("headcount dev" starts all three at once, with a file that it generates.)
 #
-# Every key is shown with its default value, which also applies if you leave the key out.
-# Unknown keys and invalid values are reported with their line number. Write durations as
-# 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB. Any value may be in
-# quotes, and a word such as info or require may be in any case.
+# Write durations as 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB.
+# Any value may be in quotes, and a word such as info or require may be in any case.
 #
-# All nodes must have the same file. To validate it, run "headcount serve --check". Some
-# changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
+# "headcount serve --check" reports unknown keys and invalid values with their line number.
+# Some changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
 # others, restart the nodes one at a time.
 
 cluster:
@@ -35,24 +55,23 @@ cluster:
   # refused. 1 to 100000.
   segments_max: 10000
 
-  # The number of past ticks for which the counts are kept. Each tick takes 8 bytes of
-  # memory per segment and shard, or 24 and more if segments are often created and removed.
+  # The length of each segment's history of counts, in ticks (see "tick"). Each takes 8 bytes
+  # of memory per segment and shard, or 24 and more if segments are often created and removed.
   # 400 to 10000.
   history_points: 400
 
   # The number of nodes that hold each shard and vote on its writes. 3 tolerates one
   # failure, and 5 tolerates two. Additional nodes add only capacity. 0 means 3 for a new
-  # cluster, and leaves an existing cluster unchanged. A cluster that was created by the
-  # first version keeps every shard on every node, and splits none, until this is set.
+  # cluster, and leaves an existing cluster unchanged.
   replicas: 0
 
-  # The upper limit for replicas. In a cluster that keeps every shard on every node, it also
-  # limits the number of nodes. 1 to 15.
+  # The upper limit for replicas. 1 to 15.
   voters_max: 7
 
-  # This long after PostgreSQL has an erasure, the user's ID is in no file of a running node
-  # and in no new backup. A third of it also limits postgres.window_max. Each purge takes a
-  # snapshot, so give a large cluster an hour or more. From 10s to 400d.
+  # How soon an erased user's ID is purged from the files of running nodes, and from new
+  # backups, counted from when the erasure reaches PostgreSQL. A third of this time also limits
+  # postgres.window_max. Each purge takes a snapshot, so give a large cluster an hour or more.
+  # From 10s to 400d.
   purge_within: 7d
 
   # If a node has not been heard from for this long, its replicas move to nodes that have
@@ -64,7 +83,7 @@ cluster:
   # have idle processors. You can instead give a size (1GiB), a rate of writes (200000/s),
   # both separated by a comma, or off. The size is computed as 13 bytes per membership, and
   # the rate is measured over ten seconds. A cluster has at most 64 shards, and they never
-  # merge. If you leave this key out, a cluster that has the former default, 128MiB, keeps it.
+  # merge. If you leave this key out, an existing cluster with the value 128MiB keeps it.
   split_at: auto
 
   # The maximum rate at which a node sends snapshots to replicas that are moving or have
@@ -174,14 +193,14 @@ write:
   timeout: 5s
 
   # The maximum size of the writes that wait on a node to be sent to one shard's leader.
-  # Bulk requests take turns to use a part of it. Any other write that finds it full is refused
-  # with 503 and Retry-After.
+  # Bulk requests wait for room in this queue. Any other write that finds the queue full is
+  # refused with 503 and Retry-After.
   queue_bytes_max: 8MiB
 
   # The memory available to a node. Memberships may take half of it, or less if it is small or
   # the node has many shards (docs/OPERATIONS.md, "Memory limit"). Beyond that, new and renewed
   # memberships are refused with 503. 0 uses the memory limit of the node's container or
-  # service, if there is one. Its hard limit also caps any other value.
+  # service, if there is one. A value above that hard limit is lowered to the limit.
   memory_bytes_max: 0
 
   # default_lifetime is how long a membership lasts if it is written without an expiry.
@@ -202,9 +221,10 @@ write:
   # With all, it rounds expiredSegment too, except from headcount put, import and saved sync.
   expiry_step_applies_to: lifetimes
 
-  # How long the values of order_by are remembered after they arrive (docs/ORDER.md). Keep it
-  # above the longest time by which one record can overtake another. Each value takes up to
-  # 32 bytes on every replica. Whole seconds, up to 7d.
+  # Only for requests with order_by (docs/ORDER.md): how long a record's order value is
+  # remembered, so that an older record that arrives late is ignored. Keep it above the longest
+  # time by which one record can overtake another. Each value takes up to 32 bytes on every
+  # replica. Whole seconds, up to 7d.
   order_window: 10m
 
   # Titles of segments that cannot be emptied, replaced or renamed, such as [optout]. Such
@@ -213,8 +233,9 @@ write:
   protected_segments: []
 
 tick:
-  # When expired memberships are removed from memory. Counts are correct regardless of this
-  # schedule. Give five cron fields (minute, hour, day of month, month, day of week), or
+  # A tick removes expired memberships from memory, and adds the current counts to the history.
+  # Counts are correct regardless of this schedule.
+  # Give five cron fields (minute, hour, day of month, month, day of week), or
   # @hourly, @daily, @weekly or @monthly, or an interval such as "@every 30s", which ticks
   # at every multiple of 30s since 1970. Quote the value, because * and @ are special
   # characters in YAML.
@@ -236,7 +257,7 @@ postgres:
   url: ""
 
   # The maximum number of rows that a shard writes at once while PostgreSQL is catching up. At
-  # other times, it writes those of one second, up to 10,000 rows. 1 to 500000.
+  # other times, a shard writes smaller batches, about once a second. 1 to 500000.
   flush_rows_max: 100000
 
   # How many connections a node uses while PostgreSQL is catching up, or a large segment is
@@ -255,7 +276,7 @@ postgres:
   #
   # This limit and window_bytes_max apply to each of the initial cluster.shards. A split
   # divides both limits between its two halves, and gives the parent extra room for what it
-  # already held. The outbox and the window are also stored in the log and in snapshots, so
+  # already held. These writes are also stored in the Raft log and in snapshots, so
   # each node needs 5 × (outbox_bytes_max + window_bytes_max) × cluster.shards of disk.
   outbox_bytes_max: 4GiB
 
@@ -265,13 +286,14 @@ postgres:
   # PostgreSQL is down. Whole seconds up to 1d, for example 10s. 0s turns it off.
   lag_max: 0s
 
-  # The window holds recent writes that PostgreSQL already has, up to this size or this age,
-  # whichever is reached first. They are copied again if PostgreSQL is restored from a
-  # backup, or fails over to a standby that lacks them. A size of 0 disables the window.
+  # The nodes keep recent writes that PostgreSQL already has, up to this size or this age,
+  # whichever is reached first. These writes are copied again if PostgreSQL is restored from a
+  # backup, or fails over to a standby that lacks them. A size of 0 keeps none.
   window_bytes_max: 1GiB
   window_max: 24h
 
-  # How much of each shard's outbox and window is kept in memory. The rest is only on disk.
+  # How much of each shard's outbox, including those recent writes, is kept in memory. The
+  # rest is only on disk.
   outbox_memory_bytes: 4MiB
 
   # Rows are deleted from PostgreSQL when their membership has been expired for this long,
@@ -281,7 +303,7 @@ postgres:
 
   # How often the cluster compares every row of the copy with its own memory, in the
   # background. A difference becomes the finding postgres-differs. With 0s, it does so only
-  # after a member list has met a difference.
+  # after a request for a member list has found a difference.
   check_every: 1d
 
 changes:
@@ -319,7 +341,7 @@ raft:
   election_timeout: 1s
 
   # A leader steps down when it has had no contact with a majority for this long, not
-  # counting the interval between heartbeats (0.22 × heartbeat_timeout). It must not exceed
+  # counting the interval between heartbeats. It must not exceed
   # heartbeat_timeout.
   leader_lease_timeout: 500ms
 
@@ -332,8 +354,8 @@ raft:
   replay_max: 10s
   trailing_bytes: 16MiB
 
-  # If a write to the log takes longer than this, the process exits. It has handed over
-  # its leaderships long before: see "A slow node" in docs/FAULTS.md.
+  # If a write to the log takes longer than this, the process exits. Other nodes take
+  # over as leaders long before that: see "A slow node" in docs/FAULTS.md.
   disk_stall_max: 20s
 
   # How the Raft log is stored:

@@ -20,9 +20,11 @@ Prometheus, and a directory for each node to copy to /etc/headcount on its host.
 that of the clients; the nodes use the two that are 10 and 20 above it. The database is taken from
 $` + config.PostgresURLEnv + `. With --add, it adds nodes to a DIR that it has created. See docs/PRODUCTION.md.`
 
-const initSettings = `# The same on every host. /usr/share/doc/headcount/cluster.yml explains every key.
+const initSettings = `# Keep this file the same on every host. It has the keys that most clusters set, and you can
+# ignore all others at first. /usr/share/doc/headcount/cluster.yml explains every key.
 cluster:
   name: %q
+# Clients connect to the address "http". The nodes reach each other at "peer" and "gossip".
 nodes:
   - %s
 http:
@@ -32,17 +34,23 @@ security:
   peer_tls: require
   tokens_file: /etc/headcount/tokens.yml
 write:
+  # The memory that each node may use. 0 means the limit of its service or container.
   memory_bytes_max: %q
-%spostgres:
+%s# The URL of the database is in each host's file "environment".
+postgres:
+  # Bulk loads are slowed so that PostgreSQL stays about this far behind.
   lag_max: 10s
+  # How long the rows of expired memberships are kept. 0s keeps them forever.
   retention: %q
 backup:
+  # Where scheduled backups are written. If this is empty, there are none.
   to: %q
 log:
   format: json
 `
 
-const initStep = `  expiry_step: %q
+const initStep = `  # Expiries are rounded up to this step, so that repeated writes do not reach PostgreSQL.
+  expiry_step: %q
   expiry_step_applies_to: all
 `
 
@@ -77,7 +85,7 @@ func initCommand() *cobra.Command {
 			case s.expiryStep == "" && c.Flags().Changed("expiry-step"):
 				return wrongUsage("--expiry-step is empty: leave it out for exact expiries")
 			case s.postgres == "" && !withoutCopy:
-				return wrongUsage("set %s, because what is written without a database is never copied, or give --no-postgres", config.PostgresURLEnv)
+				return wrongUsage("set %s to the URL of your database, or give --no-postgres. Memberships that are written without a database cannot be copied to one later", config.PostgresURLEnv)
 			case strings.ContainsAny(s.postgres, "'\n"):
 				return wrongUsage("%s has an apostrophe or a line break: percent-encode it", config.PostgresURLEnv)
 			}
@@ -162,7 +170,7 @@ func (s site) writeSettings(path string) (*config.Config, error) {
 		return nil, err
 	}
 	if s.backupTo != "" && !filepath.IsAbs(s.backupTo) && !strings.HasPrefix(s.backupTo, "s3://") {
-		return nil, wrongUsage("--backup-to is neither an absolute path nor s3://BUCKET/PREFIX/")
+		return nil, wrongUsage("--backup-to %q is neither an absolute path nor s3://BUCKET/PREFIX/", s.backupTo)
 	}
 	if err := checkPostgres(s.postgres); err != nil && !errors.As(err, new(*fs.PathError)) { // only the hosts need have its files
 		return nil, err

@@ -28,7 +28,7 @@ func TestInitWritesAllOrNothing(t *testing.T) {
 	wantExit(t, "init site n1=a:8000", exitUsage, "--memory")
 	wantExit(t, good+" n3=c", exitUsage, "ID=HOST:PORT")
 	wantExit(t, good+" --backup-to b", exitUsage, "absolute")
-	wantExit(t, good+" --host https://lb", exitUsage, "no host")
+	wantExit(t, good+" --host https://lb", exitUsage, "not a valid host")
 	wantExit(t, good+" n1=c:8000", exitUsage, "n1")
 	wantExit(t, good+" ../n3=c:8000", exitUsage, "../n3")
 	wantExit(t, good+" --memory much", exitUsage, "memory_bytes_max")
@@ -124,7 +124,7 @@ func TestInitAddsNodes(t *testing.T) {
 	wantExit(t, "init --add site n4=c:8000 --memory 1GiB", exitUsage, "--memory")
 	wantExit(t, "init --add site n4=c:8000 n1=d:8000", exitUsage, "n1")
 	wantExit(t, "init --add site n4=a:8000", exitUsage, "its own port")
-	wantExit(t, "init --add site n4=c:8000 --host https://lb", exitUsage, "no host")
+	wantExit(t, "init --add site n4=c:8000 --host https://lb", exitUsage, "not a valid host")
 	if _, err := os.Stat("site/hosts/n4"); err == nil || fileText(t, "site/cluster.yml") != settings {
 		t.Fatal("a refused command has changed the files")
 	}

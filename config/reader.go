@@ -11,10 +11,11 @@ import (
 // A key is one line of the file: its name, and what takes its value. The path
 // given to read is the key's full name, such as write.timeout.
 type key struct {
-	name    string
-	missing string // for a key that must be given: what to write, else empty
-	retired bool
-	read    func(r *reader, path string, value *yaml.Node)
+	name     string
+	missing  string // for a key that must be given: what to write, else empty
+	retired  bool
+	children []key // of a section
+	read     func(r *reader, path string, value *yaml.Node)
 }
 
 func (k key) required(what string) key {
@@ -32,7 +33,7 @@ func retired(name string) key {
 // section is a key that holds other keys. With no value at all, as when every
 // key under it is commented out, it leaves their defaults.
 func section(name string, keys ...key) key {
-	return key{name: name, read: func(r *reader, path string, value *yaml.Node) {
+	return key{name: name, children: keys, read: func(r *reader, path string, value *yaml.Node) {
 		if !isNull(value) {
 			r.mapping(path, value, keys)
 		}

@@ -26,8 +26,8 @@ func (r *reader) rules(c *Config) {
 	r.ordered(volume("http.body_bytes_max", c.HTTP.BodyBytesMax), volume("http.bulk_body_bytes_max", c.HTTP.BulkBodyBytesMax))
 
 	if most := lifetimePerBucketSecond * min(c.Cluster.BucketWidth/time.Second, 60); c.Write.LifetimeMax > most && !r.refused["cluster.bucket_width"] {
-		r.refuse(r.lines["write.lifetime_max"], "write.lifetime_max", "is too long for a cluster.bucket_width of %s: write at most %s",
-			formatSpan(c.Cluster.BucketWidth), formatSpan(most))
+		r.refuse(r.lines["write.lifetime_max"], "write.lifetime_max", "%s is too long for a cluster.bucket_width of %s: write at most %s",
+			formatSpan(c.Write.LifetimeMax), formatSpan(c.Cluster.BucketWidth), formatSpan(most))
 	}
 }
 

@@ -40,6 +40,36 @@ func TestEveryValueInQuotes(t *testing.T) {
 	}
 }
 
+func TestAdviceForAnUnknownKey(t *testing.T) {
+	for text, want := range map[string]string{
+		"write: {retention: 30d}": "write.retention: unknown key: put the key \"retention\" into the section postgres",
+		"keep: 3":                 "keep: unknown key: put the key \"keep\" into the section changes, or the key \"keep\" into the section backup",
+		"backup.to: /backups":     "backup.to: unknown key: put the key \"to\" into the section backup",
+		"write: {memory: 8GiB}":   "write.memory: unknown key: did you mean memory_bytes_max?",
+		"postgres: {window: 1h}":  "postgres.window: unknown key: did you mean window_bytes_max or window_max?",
+	} {
+		wantProblems(t, oneNode+text, "cluster.yml:6: "+want)
+	}
+}
+
+// The sample begins with a short file in a comment, which users copy.
+func TestTheShortFileInTheSampleIsValid(t *testing.T) {
+	sample, err := os.ReadFile("../cluster.yml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, _, _ := strings.Cut(string(sample), "\n\n")
+	var short strings.Builder
+	for line := range strings.Lines(head) {
+		if text, isIndented := strings.CutPrefix(line, "#   "); isIndented {
+			short.WriteString(text)
+		}
+	}
+	if c := mustParse(t, short.String()); len(c.Nodes) != 3 || c.Backup.To == "" {
+		t.Errorf("this gives %+v:\n%s", c, short.String())
+	}
+}
+
 func TestWordsInAnyCase(t *testing.T) {
 	token := `security: {tokens: [{name: App, prefix: EU-, hash: "sha256:` + strings.Repeat("0", 64) + `", roles: `
 	for written, meant := range map[string]string{

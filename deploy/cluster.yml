@@ -1,8 +1,8 @@
-# The three nodes of docker-compose.yml. What is left out has the defaults of
-# cluster.yml at the repository's root, which explains every key.
+# The three nodes of docker-compose.yml. Keys that are left out have their defaults:
+# cluster.yml at the repository's root explains every key.
 #
-# The others dial a node by its host name. It listens on all its addresses, since
-# they may change. The database URL comes from HEADCOUNT_POSTGRES_URL.
+# The nodes reach each other by host name. Each listens on all its addresses, since
+# these may change. The database URL comes from HEADCOUNT_POSTGRES_URL.
 
 cluster:
   name: headcount

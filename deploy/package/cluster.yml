@@ -1,4 +1,4 @@
-# One node on loopback, to try it. /usr/share/doc/headcount has every key (cluster.yml), and the
+# One node on loopback, for trying Headcount. /usr/share/doc/headcount has every key (cluster.yml), and the
 # steps to a secured cluster (docs/PRODUCTION.md).
 
 nodes:
