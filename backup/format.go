@@ -76,7 +76,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	}
 	r := &Reader{content: bufio.NewReaderSize(packed, headerBytesMax)}
 	if line, err := r.content.ReadSlice('\n'); string(line) != magic {
-		return nil, errors.Join(errors.New("this is no backup, a damaged one, or one of a newer version"), err)
+		return nil, errors.Join(errors.New("the file is not a backup, is damaged, or was written by a newer release"), err)
 	}
 	line, err := r.content.ReadSlice('\n')
 	if err == nil {

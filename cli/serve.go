@@ -191,7 +191,7 @@ func runNode(ctx, interrupted context.Context, f *files, join string, logger *sl
 				n.TakeFile(fileSettings(now.config, sink != nil))
 			}
 			if err := gossip.Encrypt(now.gossip); err != nil {
-				logger.Error("this node does not gossip: restart it", "err", err)
+				logger.Error("gossip has stopped on this node: restart the node", "err", err)
 			}
 		})
 	})
@@ -219,7 +219,7 @@ func serveHTTP(ctx, interrupted context.Context, server *api.Server, ln net.List
 	drain, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	if err := server.Shutdown(drain); err != nil {
-		logger.Warn("requests were cut off", "err", err)
+		logger.Warn("some requests were still running when the node stopped, and were cut off", "err", err)
 	}
 	return <-served
 }

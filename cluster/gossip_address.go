@@ -49,8 +49,8 @@ func (g *Gossip) followName(ctx context.Context) {
 	if err != nil || run.ended || slices.ContainsFunc(found, func(a net.IPAddr) bool { return a.IP.Equal(run.self) }) {
 		return
 	}
-	g.config.Logger.Info("the name of this node stands for another address, which gossip takes", "name", host, "old", run.self)
+	g.config.Logger.Info("this node's host name resolves to a new address, so gossip restarts with that address", "name", host, "old", run.self)
 	if err := g.restart(); err != nil {
-		g.config.Logger.Error("this node does not gossip: restart it", "err", err)
+		g.config.Logger.Error("gossip has stopped on this node: restart the node", "err", err)
 	}
 }

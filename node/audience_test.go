@@ -83,11 +83,11 @@ func TestAClientThatLeavesEndsItsWaitOnAnotherNode(t *testing.T) {
 	e := parse(t, "a")
 	clients.Go(func() {
 		_, err := empty.Audience(ctx, Read{}, e, 0, false)
-		wantBusy(t, err, "given up")
+		wantBusy(t, err, "canceled")
 	})
 	clients.Go(func() {
 		_, err := empty.Overlap(ctx, Read{}, []string{"a", "b"})
-		wantBusy(t, err, "given up")
+		wantBusy(t, err, "canceled")
 	})
 	awaitScans(t, holders[0], "scans_waiting 2")
 	awaitScans(t, empty, "scans_running 0", "audiences_in_progress 1", "overlaps_in_progress 1")

@@ -92,7 +92,7 @@ func (n *Node) Unwatch(title string) error {
 		return err
 	}
 	if err := f.Align(ctx); err != nil {
-		n.logger.Info("PostgreSQL will learn later that a watch has ended", "err", err)
+		n.logger.Info("the end of a watch could not be stored in PostgreSQL yet; trying again later", "err", err)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func (n *Node) copyOutbox(ctx context.Context, r *replica.Replica) {
 	case r.Machine.Stats().Settings.OutboxBytesMax > 0:
 		beside.Go(func() { r.MeasureOutbox(ctx) })
 		n.logger.Error("this node has no PostgreSQL (postgres.url, HEADCOUNT_POSTGRES_URL), but the cluster copies to one: "+
-			"users of this shard wait in the outbox while this node leads it", "shard", r.Shard)
+			"this shard's writes wait in the outbox while this node leads the shard", "shard", r.Shard)
 	}
 }
 

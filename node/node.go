@@ -274,7 +274,7 @@ func (n *Node) keepCore(ctx context.Context) {
 			return
 		}
 		if first && (o.Shards != s.Birth.Shards || o.BucketSeconds != s.Birth.BucketSeconds) {
-			n.logger.Warn("the cluster was created with other settings than this node's file has, and keeps them: correct cluster.shards and cluster.bucket_width",
+			n.logger.Warn("cluster.shards or cluster.bucket_width in this node's cluster.yml differs from the value that the cluster was created with, and is ignored: correct the file",
 				"shards", s.Birth.Shards, "bucketSeconds", s.Birth.BucketSeconds)
 		}
 		n.shards.Renew()

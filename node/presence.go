@@ -20,7 +20,7 @@ func (n *Node) keepPresence(ctx context.Context) {
 		ids := n.document.Newest().NodeIDs()
 		hears := 2*len(n.peers.Missing(ids)) < len(ids)
 		if absence := n.clock.Presence.Beat(time.Now(), hears); absence > 0 {
-			n.logger.Warn("this process has stood still, and refuses the writes that may have waited meanwhile", "for", absence.Round(time.Second))
+			n.logger.Warn("this process was paused, and refuses the writes that may have arrived during the pause", "for", absence.Round(time.Second))
 		}
 	})
 }

@@ -40,7 +40,7 @@ func TestAShorterDeadlineEndsThePurgesWait(t *testing.T) {
 	c.startAll()
 	c.awaitLogged("a purge begins", 1)
 	change(func(s *cluster.State) { s.Settings.PurgeWithinSeconds = 10 })
-	c.awaitLogged("files purged", 1)
+	c.awaitLogged("files purged of old user IDs", 1)
 }
 
 // A backup holds the outbox as it was, for as long as somebody reads it.

@@ -28,7 +28,7 @@ func Recover(ctx context.Context, o Options, others []string, confirmed bool, te
 	return withSurvivors(o, others, func(s *survivors) error {
 		own := s.nodes[0]
 		if replaced, hasGroups := own.Replaced(); hasGroups {
-			return fmt.Errorf("%s has what an earlier recovery set aside: to recover again, move that away", replaced)
+			return fmt.Errorf("%s holds the old data from an earlier recovery: to recover again, move that directory away", replaced)
 		}
 		if !confirmed {
 			return s.origin(ctx).each(tell, nil)
@@ -119,10 +119,10 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		return nil, fmt.Errorf("%w: take another node, add a copy of the data directory of one of %s with --with, or restore a backup", failure, strings.Join(placed.Nodes(), ", "))
 	}
 	if s.kept[shard] {
-		s.options.Logger.Warn("this replica keeps writes that the cluster has lost, and is used although others may have later entries, which are of another log", "shard", shard)
+		s.options.Logger.Warn("this replica keeps writes that the cluster has lost, so the recovery uses it, and discards the writes that the other replicas have accepted since", "shard", shard)
 	}
 	if partly {
-		s.options.Logger.Warn("this replica was still being copied, and may lack most of the shard: add another's data directory with --with", "shard", shard, "nodes", placed.Nodes())
+		s.options.Logger.Warn("this replica was still being copied, and may lack most of the shard: add another node's data directory with --with", "shard", shard, "nodes", placed.Nodes())
 	}
 	for _, child := range s.document.Children()[shard] {
 		if !furthest.Shape().HasChild(child) {
@@ -130,7 +130,7 @@ func (s *survivors) load(shard int) (furthest *fsm.Machine, err error) {
 		}
 	}
 	if furthest.Shape().Children>>s.document.ShardCount() != 0 {
-		return nil, fmt.Errorf("shard %d has split more often than these nodes have noted: add another one's data directory with --with, or restore a backup", shard)
+		return nil, fmt.Errorf("shard %d has a split that these data directories do not know of: add another node's data directory with --with, or restore a backup", shard)
 	}
 	return furthest, nil
 }

@@ -53,7 +53,7 @@ func (n *Node) followSchedule(s cluster.Settings) {
 	schedule, err := n.options.Schedule(s.TickSchedule, s.TickTimeZone)
 	if err != nil {
 		// It was checked by the node that replicated it: a difference of versions.
-		n.logger.Error("the cluster's schedule cannot be read: no ticks from this node", "schedule", s.TickSchedule, "err", err)
+		n.logger.Error("tick.schedule cannot be parsed, so this node starts no ticks", "schedule", s.TickSchedule, "err", err)
 		return
 	}
 	n.schedule.Store(&schedule)

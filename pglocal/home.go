@@ -85,7 +85,7 @@ func findHome(dir, binDir string, a account, logger *slog.Logger) (h home, fresh
 		}
 	}
 	if err != nil {
-		return "", false, fmt.Errorf("%s cannot reach %s, and no place elsewhere will do: %w", a.name, dir, err)
+		return "", false, fmt.Errorf("%s cannot reach %s, and no other directory is usable: %w", a.name, dir, err)
 	}
 	if !a.canReach(binDir, string(elsewhere)) {
 		return "", false, fmt.Errorf("%s can reach neither %s nor %s: choose another directory", a.name, dir, elsewhere)
@@ -94,7 +94,7 @@ func findHome(dir, binDir string, a account, logger *slog.Logger) (h home, fresh
 	if err != nil {
 		return "", false, err
 	}
-	logger.Warn("PostgreSQL's files are not where they were asked to be: its user cannot reach that directory",
+	logger.Warn("PostgreSQL's files are kept elsewhere, because the user that runs PostgreSQL cannot access the data directory",
 		"user", a.name, "asked", dir, "used", string(elsewhere))
 	return elsewhere, fresh, nil
 }

@@ -22,7 +22,7 @@ const (
 var (
 	errPortTaken = errors.New("the port is taken")
 	// errDying says that some backends of a killed postmaster are still running.
-	errDying = errors.New("the previous PostgreSQL is still dying")
+	errDying = errors.New("the previous PostgreSQL is still shutting down")
 )
 
 func freePort() (int, error) {

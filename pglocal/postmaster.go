@@ -50,7 +50,7 @@ func stopLeftBehind(ctx context.Context, data string, logger *slog.Logger) error
 	if !ok || !serves(f.pid, data) {
 		return nil
 	}
-	logger.Info("stopping a PostgreSQL whose owner is gone", "pid", f.pid, "data", data)
+	logger.Info("stopping a PostgreSQL server that an earlier run left behind", "pid", f.pid, "data", data)
 	for _, step := range []struct {
 		signal  syscall.Signal
 		waitMax time.Duration

@@ -55,7 +55,7 @@ func (r *run) awaitParents(ctx context.Context, overtakes bool) (held []string, 
 			}
 			r.sink.stats.waits(r.stream, fmt.Sprintf("shard %d must first copy the writes from before the split", shard))
 			if looks%int(time.Minute/parentsEvery) == 0 {
-				r.logger.Warn("the copy waits for that of the shard which this one was split from", "parent", shard, "cursor", theirs.Through, "until", index)
+				r.logger.Warn("this shard's copy to PostgreSQL waits until its parent shard's writes from before the split are copied", "parent", shard, "cursor", theirs.Through, "until", index)
 			}
 			wait.Pause(ctx, parentsEvery)
 		}

@@ -43,7 +43,7 @@ type stats struct {
 
 type streamState struct {
 	runs    int    // in progress: one while this node leads the shard
-	failure string // why the last session ended, until PostgreSQL takes the outbox again
+	failure string // why the last session ended, until copying works again
 	wait    string // what the run does or waits for before it copies further entries
 	refill  uint64 // PostgreSQL was set back from here
 	cursor  uint64

@@ -76,7 +76,7 @@ func (r *run) recoverBehind(ctx context.Context, acked, dropped uint64) error {
 	}
 	if index := r.writer.Cursor.Position().At.Index(); index < acked {
 		r.sink.stats.refill(r.stream, acked)
-		r.logger.Warn("PostgreSQL was set back: it gets again what the outbox has kept", "from", index, "to", acked)
+		r.logger.Warn("PostgreSQL has lost recent writes, as after a restore or a failover: they are copied again", "from", index, "to", acked)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (r *run) reportAhead(ahead Gap) {
 		r.recovery.ahead = ahead
 		r.sink.stats.ahead(r.stream, ahead)
 		r.logger.Error("the cluster lacks writes that PostgreSQL has: the nodes of this shard were restored to an earlier state. "+
-			"What PostgreSQL alone has does not count until headcount resync has run; see docs/RECOVERY.md",
+			"Those writes are not counted until headcount resync has run; see docs/RECOVERY.md",
 			"from", ahead.From, "to", ahead.To)
 	}
 }

@@ -116,7 +116,7 @@ func (r *run) works() {
 	if f.count > 0 && !r.isStuck() {
 		r.sink.stats.works(r.stream)
 		r.tellFailing("")
-		r.logger.Info("PostgreSQL takes the outbox again", "after", time.Since(f.since).Round(time.Millisecond), "failures", f.count)
+		r.logger.Info("copying to PostgreSQL works again", "after", time.Since(f.since).Round(time.Millisecond), "failures", f.count)
 		f.count, f.logged = 0, time.Time{}
 	}
 }
@@ -132,7 +132,7 @@ func (r *run) jobProgressed(entry uint64) {
 func (r *run) fail(err error) {
 	if errors.Is(err, writer.ErrFenced) || errors.Is(err, outbox.ErrTrimmed) || pglayout.LacksSeat(err) { // the next session waits for a seat
 		r.sink.stats.fenced.Inc()
-		r.logger.Info("the cursor is not where it was left; reading it again", "reason", err)
+		r.logger.Info("this shard's copy position in PostgreSQL must be read again, as after a change of leader or a restore", "reason", err)
 		return
 	}
 	var segment string
@@ -161,7 +161,7 @@ func (r *run) fail(err error) {
 		if segment != "" {
 			logger = logger.With("segment", segment)
 		}
-		logger.Warn("PostgreSQL does not take the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
+		logger.Warn("copying to PostgreSQL has failed, and writes wait in the outbox; trying again", "error", err, "failures", f.count, "since", f.since.Format(time.RFC3339))
 	}
 }
 

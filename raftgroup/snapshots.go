@@ -58,7 +58,7 @@ func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotR
 func (g *Group) FreeDisk(nextBytes, gainMin int64) {
 	list, err := g.snapshots.List() // newest first
 	if err = errors.Join(err, g.snapshots.RetireOlder()); err != nil {
-		g.logger.Error("the older snapshot is not deleted", "err", err)
+		g.logger.Error("an old snapshot could not be deleted", "err", err)
 		return
 	}
 	gain := g.LogBytesSinceSnapshot() - nextBytes
@@ -94,7 +94,7 @@ func (g *Group) snapshotDue(bytesMin int64, replayMax time.Duration) (due, overd
 	}
 	list, err := g.snapshots.List() // newest first
 	if err != nil {
-		g.logger.Error("the size of the last snapshot is not known, and the next one is taken", "err", err)
+		g.logger.Error("the size of the last snapshot cannot be read, so a new snapshot is taken now", "err", err)
 	}
 	size := bytesMin
 	if len(list) > 0 {

@@ -132,7 +132,7 @@ func (d Dir) loadSigner() (*tls.Certificate, error) {
 	trusted, certErr := os.ReadFile(files.Cert)
 	key, keyErr := os.ReadFile(files.Key)
 	if err := cmp.Or(certErr, keyErr); err != nil {
-		return nil, fmt.Errorf("the authority, which headcount cert ca makes: %w", err)
+		return nil, fmt.Errorf("cannot load the certificate authority (headcount cert ca creates one): %w", err)
 	}
 	err := errors.New("there is no certificate in PEM")
 	for block, rest := pem.Decode(trusted); block != nil; block, rest = pem.Decode(rest) {
@@ -141,7 +141,7 @@ func (d Dir) loadSigner() (*tls.Certificate, error) {
 			return &signer, nil
 		}
 	}
-	return nil, fmt.Errorf("%s is the key of no authority in %s (%w): if you have replaced the authority, put its key there too", files.Key, files.Cert, err)
+	return nil, fmt.Errorf("%s does not match any certificate authority in %s (%w): if you have replaced the authority, put its key there too", files.Key, files.Cert, err)
 }
 
 func (d Dir) issue(to Pair, lifetime time.Duration, c *x509.Certificate) error {

@@ -91,7 +91,7 @@ func (i Identity) verify(shown []*x509.Certificate, id string) ([]*x509.Certific
 	case err != nil:
 		return nil, err
 	case is == "":
-		return nil, errors.New("the certificate is not a node's")
+		return nil, errors.New("the certificate is not a node's certificate")
 	case id != "" && is != id:
 		return nil, fmt.Errorf("the certificate is of node %s, not %s", is, id)
 	}

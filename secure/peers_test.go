@@ -130,7 +130,7 @@ func TestEveryPairOfSteps(t *testing.T) {
 			what, refusal := fmt.Sprintf("from step %d to step %d", from, to), ""
 			switch {
 			case from >= dials && to == off:
-				refusal = "peer_tls is off here"
+				refusal = "peer_tls is off on this node"
 			case from < dials && to == requires:
 				refusal = "requires TLS"
 			}

@@ -116,7 +116,7 @@ func (p *Ports) peerConfig(id string) *tls.Config {
 	s := p.settings.Load()
 	own := func() (*tls.Certificate, error) {
 		if !s.PeersAccept {
-			return nil, errors.New("it speaks TLS, and security.peer_tls is off here")
+			return nil, errors.New("the other node uses TLS, but security.peer_tls is off on this node")
 		}
 		return s.Certificate, nil
 	}

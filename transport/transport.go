@@ -127,7 +127,7 @@ func (t *Transport) acceptLoop() {
 				return
 			}
 			// Most likely there are no file descriptors left: try again later.
-			t.config.Logger.Error("accepting a peer connection", "err", err)
+			t.config.Logger.Error("a connection from another node could not be accepted", "err", err)
 			select {
 			case <-time.After(100 * time.Millisecond):
 				continue

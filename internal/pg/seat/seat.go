@@ -204,7 +204,7 @@ func (cl *Claimant) takeOver(ctx context.Context, own pglayout.Seat) (seated boo
 			return err
 		}
 		if !isOwn {
-			cl.logger.Info("the last owner of PostgreSQL is silent, so this cluster takes over", "incarnation", before.Latest)
+			cl.logger.Info("the cluster that last used this database is no longer active, so this cluster takes the database over", "incarnation", before.Latest)
 			if err := pglayout.Evict(ctx, tx); err != nil {
 				return err
 			}

@@ -69,7 +69,7 @@ func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 			}
 		case k.isDue(s.Copy) && !s.AwaitsResync():
 			if err := k.check(ctx, r, s); err != nil && ctx.Err() == nil {
-				k.Logger.Warn("the check of the copy in PostgreSQL has not come to an end, and begins again", "err", err)
+				k.Logger.Warn("the check of the copy in PostgreSQL did not finish, and starts again", "err", err)
 			}
 		}
 	}
@@ -177,7 +177,7 @@ func (k *Checker) check(ctx context.Context, r *replica.Replica, s *cluster.Stat
 			c.EqualAt = c.At
 		}
 	}
-	k.Logger.Info("the copy in PostgreSQL is checked", "segments", len(result.Segments), "differing", len(differing),
+	k.Logger.Info("the check of the copy in PostgreSQL has finished", "segments", len(result.Segments), "differing", len(differing),
 		"rows", result.Read, "expiredRows", result.Expired, "took", time.Since(began).Round(time.Second))
 	for k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Checked: &c}}) != nil && ctx.Err() == nil {
 		wait.Pause(ctx, lookEvery)
@@ -190,7 +190,7 @@ func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) 
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	notice := time.AfterFunc(3*lookEvery, func() {
-		k.Logger.Info("the check of the copy in PostgreSQL has found no difference, and waits for the writes that are on their way")
+		k.Logger.Info("the check of the copy in PostgreSQL has found no difference so far, and waits for the writes that are on their way to PostgreSQL")
 	})
 	defer notice.Stop()
 	for ; ctx.Err() == nil; wait.Pause(ctx, lookEvery) {
@@ -221,7 +221,7 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 	defer cancel()
 	change := cluster.CopyChange{Noticed: &cluster.Check{At: k.Clock.Now(), Differing: titles}}
 	if err := k.Topology.Propose(ctx, cluster.Command{Copy: &change}); err != nil {
-		k.Logger.Warn("that difference is no finding yet; the next list tries again", "err", err)
+		k.Logger.Warn("the finding postgres-differs could not be recorded; the next member list tries again", "err", err)
 	}
 }
 

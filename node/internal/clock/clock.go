@@ -157,7 +157,7 @@ func (c *Clock) Follow(now Reading, s *cluster.State, logTime time.Duration) {
 	case state != timeCertain && isTold:
 		zero, state = told, timeCertain
 	case believed:
-		c.logger.Warn("the clocks have agreed for long: the cluster's time follows them", "ahead", (shown - zero).Round(time.Second))
+		c.logger.Warn("the nodes' clocks have agreed with each other for long enough, so the cluster's time is set to theirs", "ahead", (shown - zero).Round(time.Second))
 		zero, state = shown, timeCertain
 	case state == timeCertain:
 		if heard && clocks.near(shown, zero) {

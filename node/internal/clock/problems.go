@@ -84,9 +84,9 @@ func (c *Clock) logWrong(clocks survey, zero time.Duration) {
 		}
 		c.mu.wrong[shown.node] = wrong
 		if wrong {
-			c.logger.Warn("a clock is wrong: the cluster's time goes on without it", "clockOf", shown.node, "ahead", (shown.wall - zero).Round(time.Second))
+			c.logger.Warn("a node's clock is wrong, and is ignored for the cluster's time", "clockOf", shown.node, "ahead", (shown.wall - zero).Round(time.Second))
 		} else {
-			c.logger.Info("a clock is right again", "clockOf", shown.node)
+			c.logger.Info("a node's clock is right again", "clockOf", shown.node)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func keepWitnesses(path string, current bool) (err error) {
 func Inspect(path, incarnation string) (*Dir, error) {
 	who, err := loadIdentity(path)
 	if who == nil || who.Document == nil || who.Document.Birth.Incarnation != incarnation {
-		return nil, errors.Join(fmt.Errorf("%s is no data directory of this cluster", path), err)
+		return nil, errors.Join(fmt.Errorf("%s is not a data directory of this cluster", path), err)
 	}
 	lock, err := lockDir(path)
 	if err != nil {

@@ -90,7 +90,7 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 		<-ctx.Done()
 		return ctx.Err()
 	}
-	g.Logger.Error("a replica is damaged: the others are asked for its data", "group", d.Group, "damage", d.What)
+	g.Logger.Error("a replica on this node is damaged, and will be copied anew from the other nodes", "group", d.Group, "damage", d.What)
 	found := g.about(d.Group, finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).At(time.Now().Unix()))
 	if _, outdated := g.Dir.Bars()[d.Group]; outdated {
 		found = found.Advise(`the other nodes send it anew by themselves; read "Volume snapshots" in docs/RECOVERY.md, then dismiss this`)
@@ -108,14 +108,14 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 		}
 		why := err.Error()
 		if old := d.waits.Swap(&why); old == nil || *old != why {
-			g.Logger.Warn("a damaged replica cannot heal yet", "group", d.Group, "reason", why)
+			g.Logger.Warn("a damaged replica cannot be repaired yet", "group", d.Group, "reason", why)
 		}
 		if wait.Pause(ctx, healEvery); ctx.Err() != nil {
 			return ctx.Err()
 		}
 	}
 	d.waits.Store(nil)
-	g.Logger.Info("a damaged replica has no vote now: it begins anew, and its data is set aside", "group", d.Group)
+	g.Logger.Info("the repair of a damaged replica begins: its vote is removed, and its files are moved aside", "group", d.Group)
 	if err := errors.Join(g.barShardsWith(d.Group), raftgroup.SetAside(g.Dir.Groups(), d.Group)); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (d *Draft) Advance(ctx context.Context) error {
 
 func (d *Draft) giveUp(err error) {
 	if d.files != nil {
-		d.logger.Warn("the first snapshot of a new shard is not prepared: its parent's replica will wait for it at the split", "err", err)
+		d.logger.Warn("the first snapshot of a new shard could not be written in advance, so the split will pause this replica while it is written", "err", err)
 		d.Discard()
 	}
 }
@@ -48,7 +48,7 @@ func (d *Draft) Discard() {
 		return
 	}
 	if err := d.files.Discard(); err != nil {
-		d.logger.Warn("the unused files of a split stay until the shard is opened or deleted here", "err", err)
+		d.logger.Warn("the unused files of a split could not be deleted: they stay until this node opens or deletes the shard", "err", err)
 	}
 	d.files = nil
 }

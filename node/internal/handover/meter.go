@@ -35,7 +35,7 @@ func awaitInterval(ctx context.Context) (delay time.Duration, used float64) {
 func (ct *Controller) ProbeDisk(ctx context.Context) {
 	for ; ctx.Err() == nil; wait.Pause(ctx, time.Minute) {
 		if err := ct.probeDisk(ctx); err != nil {
-			ct.Logger.Warn("the disk cannot be probed, and is judged by the writes to the logs alone", "err", err)
+			ct.Logger.Warn("a test write to the disk has failed, so the disk's speed is measured only by writes to the Raft logs", "err", err)
 		}
 	}
 }

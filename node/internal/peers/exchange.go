@@ -93,7 +93,7 @@ func (p *Peers) exchange(ctx context.Context, id string, mine Report) {
 	}
 	var theirs Report
 	if err := json.Unmarshal(reply, &theirs); err != nil || theirs.Node != id {
-		p.Logger.Warn("a report that cannot be read", "from", id, "err", err)
+		p.Logger.Warn("another node's status report cannot be read", "from", id, "err", err)
 		return
 	}
 	p.yieldTo(id, theirs.Ancestry)

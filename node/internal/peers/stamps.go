@@ -102,7 +102,7 @@ func (p *Peers) keepStamps(ctx context.Context) {
 		before := commits
 		commits, written = p.Local.Commits(), time.Now()
 		if err := p.Dir.Advance(seen, !maps.Equal(before, commits)); err != nil {
-			p.Logger.Warn("the stamps of the data directories are not written", "err", err)
+			p.Logger.Warn("the file by which this node recognizes outdated copies of data directories could not be written", "err", err)
 		}
 	}
 	defer write(true)

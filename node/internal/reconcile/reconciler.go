@@ -116,7 +116,7 @@ func (r *Reconciler) removeReplaced(ctx context.Context, before View, want Want)
 
 func (r *Reconciler) change(ctx context.Context, step failpoint.Step, what, id string, commit func(ctx context.Context, id string) error) (ok bool) {
 	if err := commit(ctx, id); err != nil {
-		r.logger.Warn("server not "+what+" yet", "member", id, "err", err)
+		r.logger.Warn("server not "+what+" yet; trying again", "member", id, "err", err)
 		return false
 	}
 	r.changed = r.group.CommitIndex()

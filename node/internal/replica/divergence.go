@@ -107,7 +107,7 @@ func (r *Replica) Differs(report peers.Report) bool {
 	if at.Index != ours.Index || at == ours {
 		return false
 	}
-	r.logger.Error("replicas differ", "index", ours.Index, "digest", ours.Digest, "member", report.Node, "theirs", at.Digest)
+	r.logger.Error("replicas differ: another node's data of this shard has a different checksum", "index", ours.Index, "digest", ours.Digest, "member", report.Node, "theirs", at.Digest)
 	return true
 }
 

@@ -19,7 +19,7 @@ func (r *Replica) lead(ctx context.Context) {
 	if r.Group.Barrier(ctx) != nil || !r.firstSettings(ctx) {
 		return
 	}
-	r.logger.Info("leads", "term", term)
+	r.logger.Info("this node is now the leader of a shard", "term", term)
 	var parts sync.WaitGroup
 	defer wait.For(&parts)
 	r.settled.Store(term)

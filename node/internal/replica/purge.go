@@ -123,12 +123,12 @@ func (r *Replica) purge(schedule purgeSchedule) {
 	r.logger.Debug("a purge begins", "upTo", h.Index)
 	if err := r.Group.Purge(ctx, r.Machine.Index, schedule.grace()); err != nil {
 		if ctx.Err() == nil {
-			r.logger.Error("the replica's files are not purged yet", "err", err)
+			r.logger.Error("old user IDs could not be purged from the replica's files yet", "err", err)
 		}
 		wait.Pause(ctx, purgeRetry)
 		return
 	}
 	p.done(h, rand.Float64())
 	p.began = began
-	r.logger.Info("files purged", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
+	r.logger.Info("files purged of old user IDs", "upTo", h.Index, "took", time.Since(began).Round(time.Millisecond))
 }

@@ -32,7 +32,7 @@ func (r *Replica) keepServers(ctx context.Context) {
 		switch done := view.IsDone(want); {
 		case placed.New || done && placed.IsMoving() && stored.IsPlaced() && view.SuccessorsFollow(want):
 			if err := r.settle(ctx, placed); err != nil && ctx.Err() == nil {
-				r.logger.Warn("the cluster has not noted where the shard is yet", "err", err)
+				r.logger.Warn("the list of this shard's nodes could not be recorded yet; trying again", "err", err)
 			}
 		case !done && !synced: // by an old document, it would undo what earlier leaders have done
 			synced = r.Cluster.Sync(ctx) == nil

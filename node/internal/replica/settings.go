@@ -74,11 +74,11 @@ func (r *Replica) replicateSettings(ctx context.Context) bool {
 		entry = fsm.AppendBeginCopy(nil, want)
 	}
 	if _, err := r.Group.Apply(ctx, entry); err != nil {
-		r.logger.Warn("settings not replicated yet", "err", err)
+		r.logger.Warn("the cluster's settings could not be applied to the shard yet; trying again", "err", err)
 		wait.Pause(ctx, 100*time.Millisecond)
 		return false
 	}
-	r.logger.Info("settings replicated", "settings", want)
+	r.logger.Info("the cluster's settings were applied to the shard", "settings", want)
 	return true
 }
 

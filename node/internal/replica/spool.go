@@ -24,13 +24,13 @@ func (r *Replica) spoolOutbox() {
 		for failures := 0; ctx.Err() == nil; failures++ {
 			err := r.Machine.SpoolOutbox()
 			if err == nil && failures > 0 {
-				r.logger.Info("the disk takes the outbox again", "failures", failures)
+				r.logger.Info("writing the outbox to disk works again", "failures", failures)
 			}
 			if err == nil {
 				break
 			}
 			if failures%spoolFailuresLogged == 0 {
-				r.logger.Error("memory keeps more of the outbox than it should", "err", err, "failures", failures+1)
+				r.logger.Error("the outbox cannot be written to disk, so it takes more memory than postgres.outbox_memory_bytes", "err", err, "failures", failures+1)
 			}
 			wait.Pause(ctx, spoolRetry)
 		}

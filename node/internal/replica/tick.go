@@ -36,7 +36,7 @@ func (r *Replica) tick(ctx context.Context) {
 			r.markLate(ctx, due, now)
 			if _, err := r.Group.Apply(ctx, fsm.AppendTick(nil, fsm.Tick{Now: now, Scheduled: due})); err != nil {
 				// It may yet be applied; proposed again it changes nothing.
-				r.logger.Warn("tick not applied yet", "scheduled", time.Unix(due, 0), "err", err)
+				r.logger.Warn("a scheduled tick could not be applied yet; trying again", "scheduled", time.Unix(due, 0), "err", err)
 				return
 			}
 		}
@@ -71,7 +71,7 @@ func (r *Replica) markLate(ctx context.Context, due, now int64) {
 		return
 	}
 	if _, err := r.Group.Apply(ctx, fsm.AppendLateTicks(nil, due, now)); err != nil {
-		r.logger.Warn("late ticks not marked", "since", time.Unix(due, 0), "err", err)
+		r.logger.Warn("overdue ticks could not be recorded in the Raft log", "since", time.Unix(due, 0), "err", err)
 	}
 }
 
@@ -83,6 +83,6 @@ func (r *Replica) stampLog(ctx context.Context, now int64) {
 		return
 	}
 	if _, err := r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, now)); err != nil {
-		r.logger.Warn("the time is not in the log yet", "err", err)
+		r.logger.Warn("the cluster's time could not be recorded in the Raft log yet", "err", err)
 	}
 }

@@ -125,7 +125,7 @@ func (r *run) prepare(ctx context.Context) error {
 	if r.runner.anotherResyncs() {
 		return errors.New("another node has begun a resync meanwhile: wait for its end")
 	}
-	r.runner.Logger.Warn("resync refuses writes until it ends")
+	r.runner.Logger.Warn("the cluster refuses writes until the resync ends")
 	r.runner.Shards.Resyncing.Here.Store(true)
 	r.mark = nil
 	return r.step(ctx, shared.Comparing, func(ctx context.Context) error {

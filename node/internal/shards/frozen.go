@@ -68,7 +68,7 @@ func hasIDs(m *fsm.Machine) bool {
 }
 
 // ErrGivenUp is the failure of a backup whose snapshot is gone.
-var ErrGivenUp = errors.New("the backup was given up here, because it has stalled, has taken three fifths of cluster.purge_within, or held memory that the node needs: make another")
+var ErrGivenUp = errors.New("this node has cancelled the backup, because the backup stalled, took too long for cluster.purge_within, or held memory that the node needs: start a new backup")
 
 // release ends the snapshot, if there is one. The caller holds mu.
 func (f *Frozen) release() {

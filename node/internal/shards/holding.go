@@ -107,7 +107,7 @@ func (s *Shard) drop() error {
 			return err
 		}
 		failpoint.Reach(failpoint.MoveClosed, groups.ShardName(s.Number))
-		set.Logger.Info("the replica has moved away, and is deleted", "shard", s.Number)
+		set.Logger.Info("a shard has moved to other nodes, so this node deletes its replica", "shard", s.Number)
 		set.Garbage.Notify()
 	}
 	return set.Groups.RemoveShard(s.Number)

@@ -46,12 +46,12 @@ func (tp *Topology) tryBootstrap(ctx context.Context) {
 		return
 	}
 	if len(founders) == 0 || founders[0].ID != tp.Self.ID {
-		tp.setOutside("the first founder begins the cluster")
+		tp.setOutside("waiting for the first node in cluster.yml to create the cluster")
 		return
 	}
 	now, agreed := tp.Clock.FirstTime(ids, tp.First.BucketSeconds)
 	if !agreed {
-		tp.setOutside("no majority of the founders' clocks agree: set them right, because the cluster's time begins with them")
+		tp.setOutside("the nodes' clocks disagree: synchronize them, because a new cluster takes its time from a majority of them")
 		return
 	}
 	if err := tp.bootstrap(ctx, hellos, share, now); err != nil {
@@ -66,7 +66,7 @@ func (tp *Topology) waitsForFounders(hellos []peers.Hello, errs []error) (why st
 		switch {
 		case errs[i] != nil || h.Incarnation == "" || h.Share != "":
 		case h.Incarnation == peers.NotLoaded:
-			return fmt.Sprintf("node %s is in a cluster that it has not loaded yet", h.ID)
+			return fmt.Sprintf("node %s is in a cluster that it is still loading", h.ID)
 		case h.Known != "" && h.Known != tp.Dir.Instance:
 			return fmt.Sprintf("refused: node %s is in a cluster that knows this node's id with another data directory. "+
 				"Was the disk lost? Let %s leave the cluster (headcount leave --force), then join", h.ID, tp.Self.ID)
@@ -76,15 +76,15 @@ func (tp *Topology) waitsForFounders(hellos []peers.Hello, errs []error) (why st
 		case h.Known == "":
 			return fmt.Sprintf("node %s is in a cluster that does not know this node: start it with --join %s, or POST /cluster/join there", h.ID, h.Peer)
 		default:
-			return "it is admitted and waits for the cluster group's log"
+			return "this node was admitted, and waits for the cluster's state from the leader"
 		}
 	}
 	for i, f := range tp.Founders {
 		if err := errs[i]; err != nil {
-			return fmt.Sprintf("a new cluster needs all its founders, and %s (%s) does not answer: %v", f.ID, f.Peer, fault.Brief(err))
+			return fmt.Sprintf("a new cluster needs all its founders (the nodes in cluster.yml), and %s (%s) does not answer: %v", f.ID, f.Peer, fault.Brief(err))
 		}
 		if h := hellos[i]; f.ID != tp.Self.ID && h.ID != f.ID {
-			return fmt.Sprintf("at %s is node %s, not %s: correct the addresses", f.Peer, h.ID, f.ID)
+			return fmt.Sprintf("the node at %s is %s, not %s: correct the addresses in cluster.yml", f.Peer, h.ID, f.ID)
 		}
 	}
 	return ""

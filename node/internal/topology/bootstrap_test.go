@@ -20,11 +20,11 @@ func TestAClusterIsCreatedOnlyIfAllFoundersAreEmpty(t *testing.T) {
 	}{
 		"all are empty":               {empty, nil, ""},
 		"one does not answer":         {empty, down, "needs all its founders"},
-		"another node answers":        {peers.Hello{ID: "n4"}, nil, "is node n4, not n2"},
-		"one has data":                {peers.Hello{ID: "n2", Incarnation: peers.NotLoaded}, nil, "has not loaded yet"},
+		"another node answers":        {peers.Hello{ID: "n4"}, nil, "is n4, not n2"},
+		"one has data":                {peers.Hello{ID: "n2", Incarnation: peers.NotLoaded}, nil, "still loading"},
 		"one is in another cluster":   {peers.Hello{ID: "n2", Incarnation: "first"}, nil, "does not know this node"},
 		"this node has lost its disk": {peers.Hello{ID: "n2", Incarnation: "first", Known: "old"}, down, "Was the disk lost?"},
-		"this node is admitted":       {peers.Hello{ID: "n2", Incarnation: "first", Known: n.Dir.Instance}, down, "it is admitted"},
+		"this node is admitted":       {peers.Hello{ID: "n2", Incarnation: "first", Known: n.Dir.Instance}, down, "was admitted"},
 	} {
 		why := n.waitsForFounders([]peers.Hello{{}, c.n2, {ID: "n3"}}, []error{nil, nil, c.n3})
 		if !strings.Contains(why, c.why) || (why == "") != (c.why == "") {

@@ -26,7 +26,7 @@ func (tp *Topology) enterCluster(ctx context.Context) {
 	for ctx.Err() == nil {
 		if _, known := tp.Document.Applied().Nodes[tp.Self.ID]; known {
 			tp.Life.Enter(life.Member, nil)
-			tp.Logger.Info("in the cluster", "incarnation", tp.Document.Applied().Birth.Incarnation)
+			tp.Logger.Info("this node is in the cluster", "incarnation", tp.Document.Applied().Birth.Incarnation)
 			tp.keepAddresses(ctx)
 			return
 		}
@@ -62,7 +62,7 @@ func (tp *Topology) noteRemoval() {
 // setOutside notes why this node is in no cluster yet, and logs that once.
 func (tp *Topology) setOutside(why string) {
 	if tp.Life.Enter(life.Seeking, life.Because(why)) {
-		tp.Logger.Info("not in a cluster yet", "reason", why)
+		tp.Logger.Info("this node is not in a cluster yet", "reason", why)
 	}
 }
 
@@ -80,5 +80,5 @@ func (tp *Topology) askToJoin(ctx context.Context) {
 		tp.setOutside(fmt.Sprintf("%s did not admit it: %v", tp.JoinAt, err))
 		return
 	}
-	tp.setOutside("it was admitted and waits for the cluster group's log")
+	tp.setOutside("this node was admitted, and waits for the cluster's state from the leader")
 }

@@ -19,7 +19,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 	if tp.group().Barrier(ctx) != nil {
 		return
 	}
-	tp.Logger.Info("leads", "group", groups.ClusterName)
+	tp.Logger.Info("this node is now the leader of the cluster group, which manages nodes and settings", "group", groups.ClusterName)
 	var beside sync.WaitGroup
 	defer wait.For(&beside)
 	for _, duty := range duties {
@@ -48,7 +48,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 // try proposes a command, and logs a failure: the next round tries again.
 func (tp *Topology) try(ctx context.Context, c cluster.Command, what, key string, value any) {
 	if err := tp.Apply(ctx, c); err != nil {
-		tp.Logger.Warn("not yet: "+what, key, value, "err", err)
+		tp.Logger.Warn("a change to the cluster has failed, and is tried again: "+what, key, value, "err", err)
 		return
 	}
 	tp.Logger.Info(what, key, value)
@@ -60,7 +60,7 @@ func (tp *Topology) advanceNode(ctx context.Context, node cluster.Node, hasAll, 
 	switch id := node.ID; {
 	case node.State == cluster.Joining && hasAll && slices.Contains(tp.group().Voters(), id):
 		failpoint.Reach(failpoint.JoinFilled, groups.ClusterName)
-		tp.try(ctx, cluster.Command{MarkMember: id}, "node is a member", "member", id)
+		tp.try(ctx, cluster.Command{MarkMember: id}, "a node has become a full member", "member", id)
 	case node.State == cluster.Leaving && id != tp.Self.ID && tp.mayDepart(id, hasNone) && tp.groupDropsAtOnce(id):
 		tp.try(ctx, cluster.Command{RemoveNode: id}, "node has left", "left", id)
 		delete(tp.departures, id)

@@ -20,7 +20,7 @@ func (tp *Topology) CheckShare() error {
 		return fmt.Errorf("the restore into %s has not finished: run headcount restore again, with --spread if it had that, or empty the directory to do without the backup", tp.Dir.Path)
 	}
 	if tp.JoinAt != "" {
-		tp.Logger.Warn("--join is ignored, because this node has a share of a backup, with which it founds a cluster: remove the flag")
+		tp.Logger.Warn("--join is ignored, because this node was restored with --spread, and creates a new cluster with the other restored nodes: remove the flag")
 	}
 	planned := share.Document.NodeIDs()
 	if !slices.EqualFunc(planned, tp.Founders, func(id string, f peers.Addresses) bool { return id == f.ID }) {

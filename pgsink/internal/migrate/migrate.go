@@ -87,7 +87,7 @@ func (s *Schema) Apply(ctx context.Context, at, to int) error {
 		if err != nil {
 			return false, fmt.Errorf("migrate up to version %d (%s): %w", m.version, m.name, err)
 		}
-		s.logger.Info("PostgreSQL's schema migrates", "version", m.version, "name", m.name)
+		s.logger.Info("applying a schema migration to PostgreSQL", "version", m.version, "name", m.name)
 		return false, nil
 	})
 }

@@ -56,7 +56,7 @@ func (a *Acker) Run(ctx context.Context) {
 				return
 			}
 			a.o.Failed()
-			a.o.Logger.Warn("flushed rows are not acknowledged yet; trying again", "error", err)
+			a.o.Logger.Warn("rows that PostgreSQL has stored could not be marked as copied in the outbox; trying again", "error", err)
 			a.o.Backoff.Wait(ctx)
 			continue
 		}

@@ -173,7 +173,7 @@ func (w *Writer) keepSerial(ctx context.Context, reason error) {
 	if said, ok := database.Refusal(reason); ok { // a trigger's message may have the ID
 		reason = errors.New("PostgreSQL refuses a row with SQLSTATE " + said.Code)
 	}
-	w.shard.Logger.Info("flushes cannot overlap; the copy uses one connection for a while", "reason", reason)
+	w.shard.Logger.Info("flushes cannot overlap, so this shard writes to PostgreSQL through one connection for a while", "reason", reason)
 }
 
 // errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process. A slow flush that makes

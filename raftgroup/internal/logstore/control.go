@@ -160,12 +160,12 @@ func (c *control) mend(path string, logger hclog.Logger) error {
 	case err != nil && (want == nil || holdsLog(want)):
 		return disk.Damagef("%v", err)
 	case err != nil:
-		logger.Warn("a damaged file is made anew from its copy", "error", err)
+		logger.Warn("a damaged file is restored from its second copy", "error", err)
 		return replaceBolt(path, want)
 	case want == nil:
 		return c.set(path, got)
 	case !reflect.DeepEqual(got, want):
-		logger.Warn("a file lacks what was written last, and gets it from its copy", "path", path)
+		logger.Warn("a file lacks its latest update, and is restored from its second copy", "path", path)
 		return putBolt(path, want)
 	}
 	return nil

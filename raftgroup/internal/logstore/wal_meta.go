@@ -80,7 +80,7 @@ func (m *segmentMeta) withoutDamage(state types.PersistentState) (types.Persiste
 		case s.SealTime.IsZero() || s.MaxIndex > m.options.covered:
 			return state, disk.Damagef("%s: %v", path, err)
 		default:
-			m.options.logger.Warn("the log's front is damaged and goes: a snapshot covers it", "path", path, "error", err)
+			m.options.logger.Warn("the oldest part of the Raft log is damaged, and is deleted: a snapshot has the same data", "path", path, "error", err)
 			keep = i + 1
 		}
 	}

@@ -39,7 +39,7 @@ func (f segmentFiler) Delete(baseIndex, id uint64) error {
 	name := segment.FileName(types.SegmentInfo{BaseIndex: baseIndex, ID: id})
 	f.deleting.Add(filepath.Join(f.dir, name), func() {
 		if err := f.Filer.Delete(baseIndex, id); err != nil && !errors.Is(err, os.ErrNotExist) {
-			f.logger.Error("an old segment of the log is left until the next start", "err", err)
+			f.logger.Error("an old file of the Raft log could not be deleted, and stays until the next start", "err", err)
 		}
 	})
 	return nil

@@ -89,7 +89,7 @@ func (s *Store) Damaged() (id string, reached uint64) {
 // RemoveDamaged removes the damaged snapshots. The caller has made sure that the log has their entries.
 func (s *Store) RemoveDamaged() error {
 	for _, id := range s.damaged {
-		s.logger.Warn("a snapshot is damaged and goes: the log has what was in it", "id", id)
+		s.logger.Warn("a damaged snapshot is deleted: the Raft log has the same data", "id", id)
 		if err := os.RemoveAll(filepath.Join(s.dir, id)); err != nil {
 			return err
 		}
