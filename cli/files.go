@@ -8,12 +8,12 @@ import (
 	"log/slog"
 	"net"
 	"os"
-	"reflect"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"headcount/access"
+	"headcount/cli/internal/configdiff"
 	"headcount/cluster"
 	"headcount/config"
 	"headcount/internal/finding"
@@ -42,7 +42,7 @@ type inForce struct {
 	webhooks []config.Webhook // with their secrets
 	failure  error            // why some of what the files say is not in force
 
-	needsRestart bool // config has changes that a running node does not follow
+	restartKeys []string // the changed keys of config that a running node does not follow
 }
 
 func loadNode(path, id string) (c *config.Config, self config.Node, err error) {
@@ -77,7 +77,7 @@ func (f *files) reload() *inForce {
 	} else {
 		next.config, next.failure = c, nil
 	}
-	next.needsRestart = !reflect.DeepEqual(fixedPart(*f.first, f.self.ID), fixedPart(*next.config, f.self.ID))
+	next.restartKeys = configdiff.Keys(fixedPart(*f.first, f.self.ID), fixedPart(*next.config, f.self.ID))
 	hooks, err := next.config.Changes.LoadWebhooks()
 	if err == nil {
 		next.webhooks = hooks
@@ -167,8 +167,8 @@ func (f *files) notices() node.Notices {
 	if now.failure != nil {
 		n.Findings = append(n.Findings, finding.New(finding.FilesRefused, "a change to the node's configuration files was not applied: %s", oneLine(now.failure)).On(f.self.ID))
 	}
-	if now.needsRestart {
-		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "the node's cluster.yml has changes that take effect only after a restart").On(f.self.ID))
+	if len(now.restartKeys) > 0 {
+		n.Findings = append(n.Findings, finding.New(finding.RestartNeeded, "these keys have changed in the node's cluster.yml, and take effect only after a restart: %s", strings.Join(now.restartKeys, ", ")).On(f.self.ID))
 	}
 	if !now.expires.IsZero() {
 		n.CertificateExpires = now.expires.Unix()

@@ -24,7 +24,7 @@ type Copy struct {
 	FeedAhead int64 `json:"feedAhead,omitempty"`
 
 	Incomplete Incomplete `json:"incomplete,omitzero"`
-	// Recent are the last replacements that have ended, from version 17 on: see [State.SettleReplacements].
+	// Recent are the last replacements that have ended, from release 0.6.0 on: see [State.SettleReplacements].
 	Recent []Replacement `json:"recent,omitempty"`
 }
 
@@ -36,7 +36,7 @@ type Check struct {
 	Differing []string `json:"differing,omitempty"` // titles
 	More      bool     `json:"more,omitempty"`      // other segments differ too
 
-	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from version 15 on
+	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from release 0.6.0 on
 
 	// How many rows the check has read, and how many of them had expired; from version 20 on.
 	Rows        int64 `json:"rows,omitempty"`
@@ -58,7 +58,7 @@ type CopyChange struct {
 
 	BesideRows bool `json:"besideRows,omitempty"` // goes with Claim: see [State.IsBesideOtherRows]; from version 20 on
 
-	// From version 17 on.
+	// From release 0.6.0 on.
 	Emptied    string      `json:"emptied,omitempty"`    // a title, which is no longer incomplete
 	Incomplete *Incomplete `json:"incomplete,omitempty"` // further incomplete segments
 	Revision   uint64      `json:"revision,omitempty"`   // goes with Incomplete, which is ignored at any other revision

@@ -67,7 +67,7 @@ type State struct {
 	// Watches says, by title, since when segments have a feed of changes, in Unix seconds.
 	Watches map[string]int64 `json:"watches,omitempty"`
 
-	// Uploads are in the order in which they began; from version 17 on.
+	// Uploads are in the order in which they began; from release 0.6.0 on.
 	Uploads []Upload `json:"uploads,omitempty"`
 
 	Copy Copy `json:"copy,omitzero"`
@@ -146,7 +146,7 @@ type Node struct {
 	State    NodeState `json:"state"`
 	Zone     string    `json:"zone,omitempty"`
 	Silent   bool      `json:"silent,omitempty"`  // it has not answered for Settings.ReplaceAfterSeconds
-	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can; from version 16 on
+	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can; from release 0.6.0 on
 }
 
 // NodeIDs lists the nodes, sorted.

@@ -10,7 +10,7 @@ import (
 // histograms and bucket sums.
 //
 // Nodes before version 10 answer its records with OutOfRange, so none may be proposed while there is such a node.
-// For a suppression, that is version 18.
+// For a suppression, that is version 19.
 
 const neverBucket = table.Never
 

@@ -36,13 +36,13 @@ const (
 	// ordered.go. Nodes before version 14 do not know it.
 	opOrdered Op = 11
 
-	// Nodes before version 17 do not know the upload ops: see upload.go. They are in no outbox.
+	// Nodes before version 19 do not know the upload ops: see upload.go. They are in no outbox.
 	opUploaded    Op = 12 // in no [Record]; in the log it stands before a record of an upload, with the upload's ID
 	OpBeginUpload Op = 13 // remember the erasures from now on; Number is higher for a newer upload
 	OpAddTarget   Op = 14 // apply the writes to the segment to a draft too
 	OpEndUpload   Op = 15 // forget the upload
 
-	// Nodes before version 18 do not know the next two ops.
+	// Nodes before version 19 do not know the next two ops.
 	OpUnsuppress Op = 16 // end the user's suppression
 	OpLoadLifted Op = 17 // OpUnsuppress, and then OpLoadSuppression unless Expiry has passed
 )

@@ -44,7 +44,7 @@ func TestChangesByCommands(t *testing.T) {
 	run("watch a,b").Want(t, 0, "watched")
 	run("watches").Want(t, 0, "\na,b ")
 	run("changes --after now --cursor-file "+cursor).Want(t, 0, "")
-	run("changes --after yesterday --follow").Want(t, 1, "no cursor")
+	run("changes --after yesterday --follow").Want(t, 1, "not a cursor")
 	reader := follow()
 	run("put u1 a,b").Want(t, 0, "created")
 	printed(`"ID":"u1","segment":"a,b","change":"entered"`)

@@ -153,7 +153,7 @@ func (c *chaos) upkeep() map[string]int {
 	counts := map[string]int{"backups": c.backups, "times that memory was full": c.made["full memory"], "purges": 0, "ticks": 0}
 	for _, n := range c.Nodes {
 		log, _ := os.ReadFile(n.Log) // harness.ReportLog tells of an error
-		counts["purges"] += strings.Count(string(log), `msg="files purged"`)
+		counts["purges"] += strings.Count(string(log), `msg="files purged of old user IDs"`)
 		counts["checks of the copy"] += strings.Count(string(log), " differing=0 ")
 		if found := regexp.MustCompile(`.* differing=[1-9].*`).Find(log); found != nil {
 			c.T.Errorf("a false finding: %s", found)

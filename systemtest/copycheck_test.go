@@ -111,7 +111,7 @@ func TestVerifyDecidesBusySegmentsOfAnOldTable(t *testing.T) {
 	s.put("vip", "30d", "exchanged")
 	differing := s.run("verify", "--dsn", old, "--query", "TABLE tags")
 	differing.Want(t, 1, "stranger")
-	differing.Want(t, 1, "passed over 1 row")
+	differing.Want(t, 1, "skipped 1 row")
 }
 
 // What PostgreSQL alone has must not be taken for rows to delete.

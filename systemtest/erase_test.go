@@ -205,7 +205,7 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	harness.Command(t, "empty", "optout", "--url", s.Nodes[2].Base).Want(t, 0, `the saved audience "reachable" excludes "optout"`)
 	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 1, `excludes the segment "optout", which has no members`)
 	s.awaitMembers("ann", "cy")
-	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "--require-exclusions stops at that")
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "--require-exclusions would stop the sync")
 }
 
 func TestEmptyingAsksOnATerminal(t *testing.T) {

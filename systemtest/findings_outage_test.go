@@ -69,7 +69,7 @@ func TestAnOutageOfPostgresIsOneProblem(t *testing.T) {
 		if err := harness.Get(t.Context(), n.Base+"/cluster", &status); err != nil {
 			return err
 		}
-		if status.Copy.OutboxUsed == 0 || status.Copy.OutboxFullSeconds == 0 || !strings.Contains(fmt.Sprint(status.Findings), "at the present rate one is full in about") {
+		if status.Copy.OutboxUsed == 0 || status.Copy.OutboxFullSeconds == 0 || !strings.Contains(fmt.Sprint(status.Findings), "at the present rate an outbox is full in about") {
 			return fmt.Errorf("%+v and %v", status.Copy, status.Findings)
 		}
 		return nil

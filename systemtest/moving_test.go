@@ -26,7 +26,7 @@ const (
 	electionsPerCommand = 3
 )
 
-var leadsCluster = regexp.MustCompile(`msg=leads .*group=cluster`)
+var leadsCluster = regexp.MustCompile(`now the leader of the cluster group`)
 
 // moving is a cluster behind the shipped HAProxy, whose nodes come and go under writes.
 type moving struct {

@@ -59,7 +59,7 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 	c.AwaitNoFinding(finding.SettingsDiffer)
 	c.Settings.More = "write: {timeout: 4s}\n"
 	c.WriteFile(c.Nodes)
-	harness.WaitSaying(t, "changes that take a restart", "status", "--url", base)
+	harness.WaitSaying(t, "take effect only after a restart", "status", "--url", base)
 	harness.Command(t, "serve", "--check", "--config", harness.WriteInput(t, "cluster.yml", "tik: {}")).Want(t, 1, "cluster.yml:1: tik")
 }
 

@@ -175,7 +175,7 @@ func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 		}
 		postgres.Execute(t, database, repair) // the machine was too slow
 	}
-	harness.WaitSaying(t, "does NOT take the outbox", "status", "--url", n.Base)
+	harness.WaitSaying(t, "does NOT receive writes", "status", "--url", n.Base)
 	time.Sleep(time.Until(written.Add(2 * age))) // both are too old now, if the outage counts
 	harness.Command(t, "set", "postgres.window_max", age.String(), "--url", n.Base).Want(t, 0, "set")
 	if waitOutOfBackups(t, early, n); !isInBackup(t, id, n) {

@@ -14,7 +14,7 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 	load := func(segment string, users int, flags ...string) harness.Result {
 		return importList(t, s.Nodes[0].Base, segment, "u", users, append(flags, "--wait-for-copy")...)
 	}
-	load("buyers", 5).Want(t, 0, "has all of it")
+	load("buyers", 5).Want(t, 0, "has all imported records")
 	postgres.Execute(t, s.database, `CREATE TABLE titles (title text PRIMARY KEY); INSERT INTO titles VALUES ('buyers'), ('unrelated');
 		ALTER TABLE users ADD FOREIGN KEY (segment) REFERENCES titles, ADD CHECK (id <> 'u5')`)
 	load("optout", 3, "--replace").Want(t, 1, "PostgreSQL has refused writes")
@@ -25,7 +25,7 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 
 	t.Log("older rows of the segment do not matter, nor do new ones of another")
 	postgres.Execute(t, s.database, `UPDATE quarantine SET at = now() + interval '1 hour' WHERE segment = 'optout'`)
-	load("buyers", 5).Want(t, 0, "has all of it")
+	load("buyers", 5).Want(t, 0, "has all imported records")
 
 	t.Log("unless they are too many to tell")
 	postgres.Execute(t, s.database, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index, at)

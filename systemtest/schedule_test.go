@@ -94,10 +94,11 @@ var gateTests = harness.Suite{
 	TestWordingDoesNotMatterToAnImport,
 	TestWordingDoesNotMatterToAnExport,
 
-	// Findings, and the console.
+	// Findings, the console and the log.
 	TestFindingsOfDeadNodes,
 	TestFindingsKeepToATokensTitles,
 	TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails,
 	TestACheckDoesNotPassAStuckOrRefusedErasure,
 	TestConsoleList,
+	TestDevLogsNoWarning,
 }

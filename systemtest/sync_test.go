@@ -80,7 +80,7 @@ func TestAnImportKeepsToThePaceOfTheCopy(t *testing.T) {
 	})
 	postgres.Execute(t, s.database, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_sleep(0.1); RETURN NULL; END $$;
 		CREATE TRIGGER slow AFTER INSERT ON users EXECUTE FUNCTION slow()`)
-	harness.Command(t, "import", "--expires-in", "30d", "--segment", "all", "--wait-for-copy", "--url", counting, file).Want(t, 0, "PostgreSQL has all of it")
+	harness.Command(t, "import", "--expires-in", "30d", "--segment", "all", "--wait-for-copy", "--url", counting, file).Want(t, 0, "PostgreSQL has all imported records")
 	if rows := postgres.Number(t, s.database, `SELECT count(*) FROM users`); rows != members || furthest.Load() > ahead {
 		t.Errorf("PostgreSQL has %d rows, and has lacked up to %d", rows, furthest.Load())
 	}

@@ -43,7 +43,7 @@ func TestUpgradeServesMemberLists(t *testing.T) {
 		s.WaitReady(upgraded)
 
 		if i == 0 {
-			s.run(importing(t, "ann,a bob,b", "--replace")...).Want(t, 0, "warning: this may undo erasures")
+			s.run(importing(t, "ann,a bob,b", "--replace")...).Want(t, 0, "warning: this command may undo erasures")
 		}
 
 		erased, optsOut := fmt.Sprint("u", 2*i), fmt.Sprint("u", 2*i+1)

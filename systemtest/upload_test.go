@@ -161,7 +161,7 @@ func TestAnOptOutStandsWhileAQueryRuns(t *testing.T) {
 func TestAnImportWarnsOfAnUploadThatBeginsLate(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{})
-	s.interrupting("/uploads", func() { time.Sleep(6 * time.Second) }, importing(t, "ann,vip")...).Want(t, 0, "to begin the upload, so this may undo")
+	s.interrupting("/uploads", func() { time.Sleep(6 * time.Second) }, importing(t, "ann,vip")...).Want(t, 0, "to begin the upload, so the import may undo")
 }
 
 func TestAnImportWarnsOfATitleThatItLearnsLate(t *testing.T) {
@@ -174,7 +174,7 @@ func TestAnImportWarnsOfATitleThatItLearnsLate(t *testing.T) {
 	})
 	var out strings.Builder
 	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.Base, From: &tools.File{From: from}, Replace: true, Out: &out})
-	if err != nil || !strings.Contains(out.String(), `only from when a title is read, for "vip"`) {
+	if err != nil || !strings.Contains(out.String(), `first read the title "vip"`) {
 		t.Errorf("%v, after %q", err, &out)
 	}
 }
@@ -301,7 +301,7 @@ func TestAnUploadLeavesTheLastMemory(t *testing.T) {
 		command []string
 		says    string
 	}{
-		"members": {[]string{"import", "--replace", "--segment", "vip", "--expires-in", "30d", members}, "1600000 records need up to 24.4 MiB"},
+		"members": {[]string{"import", "--replace", "--segment", "vip", "--expires-in", "30d", members}, "1600000 records need up to 33.6 MiB"},
 		"titles":  {importing(t, strings.Join(titles, " "), "--replace"), "memory is short"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -348,7 +348,7 @@ func TestBadRequestsOfAnUpload(t *testing.T) {
 		{"/uploads/@", `{"segments":"vip"}`, 400, "must be an array"},
 		{"/users?upload=", ann, 400, "malformed"},
 		{"/users?upload=00000000000002", ann, 404, "has ended"},
-		{"/users?upload=@&order_by=at", ann, 400, "no order_by"},
+		{"/users?upload=@&order_by=at", ann, 400, "order_by cannot be used"},
 		{"/users?upload=@", `{"ID":"ann","segment":"vip","remove":true}`, 400, "no removals"},
 		{"/users?upload=@", `{"ID":"ann","segment":"other"}`, 409, "name it first"},
 		{"/users?upload=@", ann, 200, `"created":1`},

@@ -71,7 +71,7 @@ const (
 
 	sqlColumns = `segment, ceil(least(date_part('epoch', expired_segment), @never::bigint))::bigint`
 
-	// sqlWalk takes one title: before version 17, an ordered scan checks a list of them in the table, not in the index.
+	// sqlWalk takes one title: before PostgreSQL 17, an ordered scan checks a list of them in the table, not in the index.
 	sqlWalk = `(SELECT id, ` + sqlColumns + ` FROM users WHERE segment = (@walked::text[])[%d] AND id > @after::text AND %s ORDER BY 1)`
 	sqlSort = `(SELECT id || '' AS id, ` + sqlColumns + ` FROM users WHERE segment = ANY(@sorted::text[]) AND id || '' > @after::text AND %s ORDER BY 1)`
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/finding"
 	"headcount/tools/internal/display"
 	"headcount/tools/internal/status"
 )
@@ -33,10 +34,24 @@ func Split(ctx context.Context, headcount *client.Client, total int, progress io
 		if len(done) >= total {
 			return display.Counted(len(done), "shard"), nil
 		}
-		heldBack := slices.DeleteFunc(cluster.Placement, func(problem string) bool { return !strings.Contains(problem, "is held back") })
-		if line := strings.Join(slices.Concat([]string{fmt.Sprintf("%d of %d shards", len(done), total)}, status.Changes(done), heldBack), "; "); line != told {
+		count := fmt.Sprintf("%d of %d shards", len(done), total)
+		line := strings.Join(slices.Concat([]string{count}, status.Changes(done), obstacles(cluster)), "; ")
+		if line != told {
 			fmt.Fprintln(progress, line)
 			told = line
 		}
 	}
+}
+
+// obstacles returns the reasons why splits are held back.
+func obstacles(cluster client.ClusterStatus) (reasons []string) {
+	if cluster.Findings == nil { // the node is too old to tell these reasons from other problems of placement
+		return cluster.Placement
+	}
+	for _, f := range cluster.Findings {
+		if f.Code == string(finding.SplitBlocked) {
+			reasons = append(reasons, f.Message+": "+f.Advice)
+		}
+	}
+	return reasons
 }
