@@ -14,8 +14,8 @@ func TestADoubtStopsARemovalBeforeItsFirstWrite(t *testing.T) {
 		{late, "--remove", "--all-records"},
 		{"id,unsubscribed\nann,t\nbob,f\n", "--remove", "--where"},
 		{" id \n-----\n ann\n(1 row)\n", "--remove", "--csv"},
-		{"id,unsubscribed\ncy,f\nann,t\n", "--remove-if unsubscribed=true --expires-in 1d", "name that value too"},
-		{"id,unsubscribed\ncy,0\nann,1.0\n", "--remove-if unsubscribed=ja --expires-in 1d", "name that value too"},
+		{"id,unsubscribed\ncy,f\nann,t\n", "--remove-if unsubscribed=true --expires-in 1d", "add the value to --remove-if"},
+		{"id,unsubscribed\ncy,0\nann,1.0\n", "--remove-if unsubscribed=ja --expires-in 1d", "add the value to --remove-if"},
 	} {
 		importText(t, "id\nann\nbob\n", "--segment", "s", "--expires-in", "1d")
 		for _, dry := range []string{"--dry-run", ""} {

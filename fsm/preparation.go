@@ -67,9 +67,10 @@ func (m *Machine) PrepareSplit(child uint32, w io.Writer) *Preparation {
 	return p
 }
 
-// Advance does all the work that is pending, yielding to writes, and returns nil when none is left. Entries that are applied
-// meanwhile or later add a little work, so it may be called again. Its errors are [ErrNotPreparing] and ctx's. If writing the
-// snapshot fails, Advance continues to divide the memberships: see [Preparation.Failure].
+// Advance does the pending work of preparing a shard split: it divides the memberships between parent and child, and writes
+// the child's snapshot. It yields to writes, and returns nil when no work is left. Log entries applied during or after the
+// call add a little work, so Advance may be called again. Its only errors are [ErrNotPreparing] and ctx.Err(). If writing
+// the snapshot fails, Advance still divides the memberships, and [Preparation.Failure] returns the error.
 func (p *Preparation) Advance(ctx context.Context) error {
 	p.mayPass = true
 	for pacer := pace.New(); ctx.Err() == nil; pacer.Yield(ctx) {

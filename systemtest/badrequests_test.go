@@ -101,7 +101,8 @@ func TestBadRequests(t *testing.T) {
 			if err := isProblem(got); err != nil {
 				t.Error(err)
 			}
-			if !strings.Contains(string(got.Body), bad.Detail) {
+			var problem struct{ Detail string }
+			if err := json.Unmarshal(got.Body, &problem); err != nil || !strings.Contains(problem.Detail, bad.Detail) {
 				t.Errorf("reply %v lacks %q", got, bad.Detail)
 			}
 		})

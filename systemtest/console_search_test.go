@@ -71,8 +71,11 @@ func TestConsoleSearchesByWords(t *testing.T) {
 
 	b.Follow("#audience?all=shoes")
 	b.Shows(".chips a", "shoes")
-	b.TabTo("#none", "out opted\r")
-	b.Shows(".chips a", "shoes", "consent:opted-out")
+	// The only match has "opt" only as a part of a word, so it may mean something else.
+	b.TabTo("#none", "out-opt\r")
+	b.Shows(".chips a", "shoes", "out-opt")
+	b.Press("#none", "out opted\r")
+	b.Shows(".chips a", "shoes", "out-opt", "consent:opted-out")
 
 	b.Follow("#segments/shoes%20intent")
 	b.Sees("Did you mean intent:running-shoes?")

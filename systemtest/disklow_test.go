@@ -43,7 +43,9 @@ func TestADiskRunsLow(t *testing.T) {
 
 	// What is left has no room for another segment of the log, but for all smaller writes.
 	freeOther = leave(t, d, 12<<20)
-	c.AwaitFindings(harness.FindingWithin, "a full disk", func(list []finding.Finding) bool { return strings.Contains(fmt.Sprint(list), "the node's disk is full") })
+	c.AwaitFindings(harness.FindingWithin, "a full disk", func(list []finding.Finding) bool {
+		return strings.Contains(fmt.Sprint(list), "the node's disk is full")
+	})
 	n := c.Nodes[1]
 	wantEnd := func() {
 		t.Helper()

@@ -30,8 +30,9 @@ func TestAKilledLeaderIsReplacedWithoutTheTimeout(t *testing.T) {
 			}
 			c := harness.NewCluster(t, shape.nodes, harness.Settings{
 				Shards: 8, Cluster: map[string]string{"replicas": strconv.Itoa(shape.replicas)},
-				Raft: map[string]string{"heartbeat_timeout": "4s", "election_timeout": "4s", "leader_lease_timeout": "2s"},
-				More: fmt.Sprintf("security: {certs: %q, peer_tls: %q}\n", certs, shape.peerTLS),
+				LogLevel: "debug", // at which Raft logs every timeout
+				Raft:     map[string]string{"heartbeat_timeout": "4s", "election_timeout": "4s", "leader_lease_timeout": "2s"},
+				More:     fmt.Sprintf("security: {certs: %q, peer_tls: %q}\n", certs, shape.peerTLS),
 			})
 			c.StartAll()
 			c.WaitReady(c.Nodes...)

@@ -1,6 +1,7 @@
 import { counted, h, show } from "./dom.js";
 import { completions, isName } from "./names.js";
 import { pause, typingMs } from "./pause.js";
+import { spellsOut } from "./search.js";
 
 const optionsMax = 8;
 
@@ -84,7 +85,8 @@ export function titleField({ id, label, action, offers, take }) {
     clear();
     const found = await completions(typed, 4 * optionsMax, new AbortController().signal).catch(() => ({ segments: [], all: false }));
     const offered = found.segments.filter((s) => s.title === typed || offers(s.title));
-    take(found.all && offered.length === 1 ? offered[0].title : typed);
+    const isSole = found.all && offered.length === 1 && spellsOut(offered[0].title, typed);
+    take(isSole ? offered[0].title : typed);
   }
 
   /** @param {MouseEvent} event */

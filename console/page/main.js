@@ -100,7 +100,7 @@ function decoded(text) {
 function askForToken() {
   session.abort();
   for (const a of links) a.hidden = true;
-  signOut.hidden = true;
+  signOut.hidden = !token.get(); // another tab's remembered token may be left
   open(signInView(start));
 }
 

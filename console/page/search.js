@@ -42,6 +42,18 @@ export function matcher(typed) {
 }
 
 /**
+ * spellsOut reports whether a title may stand for a typed text without the user's choice: the title contains the text as
+ * typed, or each of its words as a whole word. Parts of words are not enough, since "gender:female" has those of "gender:male".
+ * @type {(title: string, typed: string) => boolean}
+ */
+export function spellsOut(title, typed) {
+  const text = folded(typed.trim());
+  if (folded(title).includes(text)) return true;
+  const titleWords = wordsOf(folded(title));
+  return wordsOf(text).every((word) => titleWords.includes(word));
+}
+
+/**
  * searchFor decides what to ask the node for.
  * @type {(typed: string, options: import("./api.js").Options) => Promise<Search>}
  */

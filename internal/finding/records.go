@@ -15,7 +15,8 @@ type Record struct {
 //	shown or dismissed ── it is repaired ──> none
 type Records []Record
 
-// Change is one step of a record: exactly one field is set. Applying it twice does no harm.
+// Change is an update to [Records] that stores, dismisses or clears one finding. Exactly one field is set. Applying a Change
+// is idempotent.
 type Change struct {
 	Keep    *Finding `json:"keep,omitempty"`
 	Dismiss *Finding `json:"dismiss,omitempty"`

@@ -145,7 +145,7 @@ func Problem(err error) (problem.Kind, string) {
 	var lost *Revoked
 	switch {
 	case errors.As(err, &lost):
-		return lost.Kind, lost.Why + ", and the rest of the body was not applied: use another token"
+		return lost.Kind, lost.Why + ", so the rest of the request body was not applied: send the rest with a token that has access"
 	case errors.As(err, &large):
 		return problem.TooLarge, fmt.Sprintf("the body is larger than the %d bytes that this node accepts here: send less at once", int(large))
 	case errors.As(err, &timeout) && timeout.Timeout():

@@ -101,7 +101,7 @@ func Postgres(server *pglocal.Server, o pglocal.Options, say func(format string,
 			server = again
 			say("postgres pid %d", server.Pid())
 			if server.URL() != url {
-				say("postgres: it is a new one, with another password: start this command again")
+				say("postgres: the server restarted with a new database and a different password: restart this command")
 			}
 		}
 	})

@@ -94,7 +94,7 @@ func (s state) resume(ctx context.Context, tx pgx.Tx, q Query, resumed int64) (c
 	case missesErasure:
 		cause = "an erasure after it has left the feed, as cluster.purge_within demands"
 	case resumed > max(c.number, c.resumed):
-		cause = "one of its segments was not watched for a while"
+		cause = "one of the requested segments was not watched for part of the time since the cursor, so events may be missing"
 	default:
 		return cursor{found, min(max(from, to), s.purged), resumed}, nil
 	}

@@ -63,10 +63,10 @@ type Replay struct {
 const (
 	// The segments in which erased users may be members, and those in which events name them or may soon.
 	sqlTraces = `
-SELECT mt.id, found.* FROM unnest($1::text[]) AS mt (id), LATERAL (
-    SELECT segment, true FROM headcount_changes WHERE id = mt.id
-    UNION SELECT (SELECT segment FROM headcount_watches WHERE number = watch), due > 0 FROM headcount_timers WHERE id = mt.id
-    UNION SELECT (SELECT segment FROM headcount_watches WHERE segment = u.segment), false FROM users AS u WHERE id = mt.id
+SELECT k.id, found.* FROM unnest($1::text[]) AS k (id), LATERAL (
+    SELECT segment, true FROM headcount_changes WHERE id = k.id
+    UNION SELECT (SELECT segment FROM headcount_watches WHERE number = watch), due > 0 FROM headcount_timers WHERE id = k.id
+    UNION SELECT (SELECT segment FROM headcount_watches WHERE segment = u.segment), false FROM users AS u WHERE id = k.id
 ) AS found WHERE segment IS NOT NULL`
 
 	// The row is read only if the timer does not tell enough.
@@ -74,12 +74,12 @@ SELECT mt.id, found.* FROM unnest($1::text[]) AS mt (id), LATERAL (
 SELECT coalesce(t.due, 0), coalesce(CASE
     WHEN t.due = 0 OR t.due > $3 THEN t.due
     WHEN t.due > 0 OR w.seeding IS NOT NULL THEN greatest(t.due,
-        (SELECT expiry FROM headcount_expiry(mt.id, w.segment) AS expiry WHERE t.due > 0 OR expiry > w.since))
+        (SELECT expiry FROM headcount_expiry(k.id, w.segment) AS expiry WHERE t.due > 0 OR expiry > w.since))
     END, 0)
-FROM unnest($1::text[], $2::bigint[]) WITH ORDINALITY AS mt (id, watch, place)
-LEFT JOIN headcount_watches AS w ON w.number = mt.watch
-LEFT JOIN LATERAL (SELECT due FROM headcount_timers WHERE id = mt.id AND watch = mt.watch LIMIT 1) AS t ON true
-ORDER BY mt.place`
+FROM unnest($1::text[], $2::bigint[]) WITH ORDINALITY AS k (id, watch, place)
+LEFT JOIN headcount_watches AS w ON w.number = k.watch
+LEFT JOIN LATERAL (SELECT due FROM headcount_timers WHERE id = k.id AND watch = k.watch LIMIT 1) AS t ON true
+ORDER BY k.place`
 )
 
 // Begin finds the memberships that some steps, at least one, depend on. [Replay.Read] comes next. For both, the shard's
@@ -102,11 +102,11 @@ func (w Watches) Begin(ctx context.Context, tx pgx.Tx, steps []Step) (_ *Replay,
 		}
 	}
 	for ids := range slices.Chunk(erased, pieceRows) {
-		var mt key
+		var k key
 		var named bool
 		rows, _ := tx.Query(ctx, sqlTraces, ids)
-		if _, err := pgx.ForEachRow(rows, []any{&mt.id, &mt.segment, &named}, func() error {
-			m := r.membership(mt)
+		if _, err := pgx.ForEachRow(rows, []any{&k.id, &k.segment, &named}, func() error {
+			m := r.membership(k)
 			m.named = m.named || named
 			return nil
 		}); err != nil {
@@ -116,14 +116,14 @@ func (w Watches) Begin(ctx context.Context, tx pgx.Tx, steps []Step) (_ *Replay,
 	return r, nil
 }
 
-func (r *Replay) membership(mt key) *membership {
-	m := r.keys[mt]
+func (r *Replay) membership(k key) *membership {
+	m := r.keys[k]
 	if m == nil {
-		m = &membership{key: mt}
-		r.keys[mt] = m
+		m = &membership{key: k}
+		r.keys[k] = m
 		r.all = append(r.all, m)
-		if theirs, erased := r.users[mt.id]; erased {
-			r.users[mt.id] = append(theirs, m)
+		if theirs, erased := r.users[k.id]; erased {
+			r.users[k.id] = append(theirs, m)
 		}
 	}
 	return m

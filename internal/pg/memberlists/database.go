@@ -130,7 +130,9 @@ type List struct {
 	stream *stream
 }
 
-// List answers from the first snapshot in which judge accepts the cursors of a cluster. ctx does not bound a stream.
+// List returns the members that match q, as a page or, if q.Limit is 0, as a stream. It reads from the first PostgreSQL
+// snapshot in which judge accepts the copy cursors of the cluster with this incarnation. Cancelling ctx does not stop a
+// stream that List has returned.
 func (db *Database) List(ctx context.Context, q Query, incarnation string, judge Judge) (*List, error) {
 	if !utf8.ValidString(q.After) || strings.ContainsRune(q.After, 0) {
 		return nil, ErrAfter

@@ -38,7 +38,7 @@ func (sv *Service) Count(a *saved.Audience) (c saved.Count, counted bool) {
 	return c, counted
 }
 
-// Follow fetches the results of passes from the leader of shard 0, until ctx ends.
+// Follow polls the leader of shard 0 for the latest counts of the saved audiences, until ctx ends.
 func (sv *Service) Follow(ctx context.Context) {
 	for ; ctx.Err() == nil && sv.Document.Until(ctx, sv.anySaved); wait.Pause(ctx, intervalMin) {
 		if c := sv.Shards.Core(); c != nil {

@@ -83,7 +83,9 @@ func DamageOf(err error) *Damage {
 	return barred
 }
 
-// Heal returns once a damaged replica may be opened with nothing, or ctx has ended.
+// Heal prepares a damaged replica to be copied again from the other nodes: it removes the replica's vote and moves its files
+// aside. It blocks until the replica can safely be reopened empty, or ctx ends. If the replica must be kept, Heal only logs
+// the damage and waits for ctx to end.
 func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 	if d.kept {
 		g.Logger.Error(d.Error())

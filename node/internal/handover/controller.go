@@ -147,7 +147,7 @@ func (ct *Controller) Findings() []finding.Finding {
 	case fitness.Fit:
 		return nil
 	case fitness.Recovering:
-		f.Message = "it is recovering; when it was last unfit to lead, the cause was: " + last.Why
+		f.Message = "the node is recovering; when it was last unfit to lead, the cause was: " + last.Why
 		f = f.Advise("find the cause if this recurs; it may lead again once it has been well for %v", last.Probation)
 	case fitness.Distant:
 		f.Severity = finding.Info
@@ -156,7 +156,7 @@ func (ct *Controller) Findings() []finding.Finding {
 		if err := ct.PostgresError(); err != nil {
 			f.Message += ": " + strings.Join(strings.Fields(err.Error()), " ") // pgx's has several lines
 		}
-		f = f.Advise("check its postgres.url, and its way to the server; the other nodes copy meanwhile")
+		f = f.Advise("check the node's postgres.url, and its network path to the server; the other nodes copy meanwhile")
 	}
 	return []finding.Finding{f}
 }

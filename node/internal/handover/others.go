@@ -44,10 +44,12 @@ func (ct *Controller) hasBeenReady(id string) bool {
 	return ct.isFullyReady(id) && time.Since(ct.ready.unreadyAt[id]) >= BalancerDelay
 }
 
-// OthersSuffice reports whether a majority of the nodes that stay in the cluster are fully ready, and have been for long
-// enough to get clients. Only then may a node that can serve fail its probe, so the nodes cannot all step back together.
+// OthersSuffice reports whether a majority of the nodes that are not leaving are fully ready, and have been for
+// [BalancerDelay], long enough for a load balancer to send them clients. Only then may a node that can still serve fail its
+// readiness probe, so the nodes cannot all drop out of the load balancer at once.
 //
-// For a node that joins, one is enough unless nodes are leaving: the cluster has done without it so far.
+// If this node is joining and no node is leaving, one such ready node is enough, because the cluster has run without this
+// node so far.
 func (ct *Controller) OthersSuffice() bool {
 	nodes, staying, ready := ct.Document.Newest().Nodes, 0, 0
 	for id, node := range nodes {

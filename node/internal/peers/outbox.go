@@ -6,7 +6,8 @@ type OutboxRoom struct {
 	FullSeconds int64   // until the first is full, at the present rates; 0: none grows
 }
 
-// With returns the room with one more shard. A leader that is too old to tell its limit changes nothing.
+// With merges one shard's outbox figures into r, keeping the highest fill ratio and the shortest time until full. If the
+// shard's leader runs a version too old to report its outbox limit, r is returned unchanged.
 func (r OutboxRoom) With(c Copied) OutboxRoom {
 	if c.OutboxBytesMax > 0 {
 		r.Used = max(r.Used, min(float64(c.OutboxBytes)/float64(c.OutboxBytesMax), 1))

@@ -16,11 +16,11 @@ type refusals struct{ segments, outbox finding.Refusals }
 func (r *Replica) Findings() (found []finding.Finding) {
 	shard := int(r.Shard)
 	if from := r.purges.owedFrom.Load(); from != nil && time.Since(*from) >= min(2*r.purgeSchedule().part(5), purgeWorkMax) {
-		found = append(found, finding.New(finding.PurgeOverdue, "it has owed a purge since %s, so erased users may stay in its files for longer than cluster.purge_within",
+		found = append(found, finding.New(finding.PurgeOverdue, "a purge of the node's files has been due since %s, so erased users may stay in its files for longer than cluster.purge_within",
 			from.UTC().Format(time.RFC3339)).On(r.Self).In(shard))
 	}
 	if err := r.unprepared.Load(); err != nil && *err != nil && r.Document.Stored().IsPreparing(shard) {
-		f := finding.New(finding.SplitBlocked, "it cannot prepare the split of its replica, and the shard may neither split nor move meanwhile: %v", *err)
+		f := finding.New(finding.SplitBlocked, "the node cannot prepare the split of its replica, and the shard may neither split nor move meanwhile: %v", *err)
 		found = append(found, f.On(r.Self).In(shard).Advise("see that its data directory can be written and has room, or stop the node, so that the others split without it"))
 	}
 	if r.disputed.Load() {

@@ -34,7 +34,7 @@ func (tp *Topology) Lead(ctx context.Context, duties ...func(context.Context)) {
 			return // bootstrap is creating it
 		}
 		if want := tp.wantedSettings(state.FileSettings()); want != state.FileSettings() {
-			tp.try(ctx, cluster.Command{Settings: &want}, "settings replicated", "settings", want)
+			tp.try(ctx, cluster.Command{Settings: &want}, "the settings of cluster.yml now apply to the whole cluster", "settings", want)
 		}
 		if tp.isPlaced() {
 			tp.place(ctx, heard)

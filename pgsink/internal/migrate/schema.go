@@ -125,7 +125,9 @@ func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
 	if _, err := s.ReadLayout(ctx); err != nil {
 		return err
 	}
-	logStatement := func(statement string) { s.logger.Info("restricting access to Headcount's objects in PostgreSQL", "statement", statement) }
+	logStatement := func(statement string) {
+		s.logger.Info("restricting access to Headcount's objects in PostgreSQL", "statement", statement)
+	}
 	if err := s.closePrivileges(ctx, true, logStatement); err != nil && ctx.Err() == nil {
 		s.logger.Warn("privileges in PostgreSQL could not be restricted: run headcount migrate up as the owner of the tables. Copying continues", "error", err)
 	}

@@ -45,8 +45,8 @@ func (a *Acker) Flushed(index uint64, rows int) {
 	a.wake.Notify()
 }
 
-// Run acknowledges until ctx ends. The first flush after a quiet time is acknowledged at
-// once, so that an idle outbox is an empty one.
+// Run acknowledges the outbox entries that have been flushed to PostgreSQL, until ctx ends. It acknowledges the first flush
+// after an idle period immediately, so that the outbox is empty whenever the shard is idle.
 func (a *Acker) Run(ctx context.Context) {
 	var begun time.Time // of the last acknowledgement
 	for a.due(ctx, begun) {

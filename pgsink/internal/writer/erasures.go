@@ -29,7 +29,7 @@ type Erasures struct {
 }
 
 // ErrErased says that a flush was rolled back, because it has a user whom its [Erasures] have only now learned of.
-var ErrErased = errors.New("an erasure has overtaken the flush")
+var ErrErased = errors.New("the flush was rolled back, because one of its users has been erased")
 
 // NewErasures returns an empty set of erasures for the writer's shard.
 func (w *Writer) NewErasures() *Erasures {

@@ -37,7 +37,7 @@ func (s *Store) check(covered, reached uint64) error {
 		return disk.Damagef("%s: the log begins with entry %d, and the newest snapshot that is intact ends with %d", s.dir, first, covered)
 	}
 	if reached = max(reached, s.control.mark.index()); max(last, covered) < reached {
-		return disk.Damagef("%s: the log and the snapshots end with entry %d, and this node has had entry %d", s.dir, max(last, covered), reached)
+		return disk.Damagef("%s: entries are missing: the log and the snapshots end at entry %d, but this node had previously reached entry %d", s.dir, max(last, covered), reached)
 	}
 	err = s.control.begin(last, covered)
 	s.checksumsFrom = s.control.checksumsFrom()

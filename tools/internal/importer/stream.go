@@ -54,7 +54,7 @@ func (m *importer) sendInTime(ctx context.Context) (stop func()) {
 func (m *importer) warnOfSuperseded(entries []entry) {
 	if entries[0].Order == "" && m.readsPipe() && !m.isStream() {
 		m.superseded.Do(func() {
-			m.say("warning: %s to %s: a record is superseded, and left out, because its user was erased after the import began: "+
+			m.say("warning: %s to %s: a record in this range was skipped as superseded, because its user was erased after the import began: "+
 				"if the input is a stream of new events, such as opt-outs, say --stream", entries[0].place, entries[len(entries)-1].place)
 		})
 	}

@@ -87,7 +87,7 @@ func (f *File) checkMarksMatched() error {
 }
 
 func (f *File) unmatched(value string) error {
-	return doubt(fmt.Sprintf("the column of --remove-if has %.40q, which is not among the flag's values %q, so such users would be added: name that value too", value, f.RemoveIf.Values))
+	return doubt(fmt.Sprintf("the --remove-if column contains %.40q, but the flag lists only %q, so users with that value would be added instead of removed: add the value to --remove-if", value, f.RemoveIf.Values))
 }
 
 // removesAll reports whether every record of the file is a removal.

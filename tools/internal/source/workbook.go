@@ -139,10 +139,10 @@ func (s sheetRecords) mergeProblem(at int) string {
 
 // retyped says what a spreadsheet has made of a name that was typed.
 var retyped = map[workbook.Kind]string{
-	workbook.Time:       "the date or time %.40s, as a spreadsheet makes of 3-1, MARCH1 or 16:9",
-	workbook.Duration:   "a duration of %s seconds, as a spreadsheet makes of 25:34",
-	workbook.Fraction:   "%s shown as a fraction, as a spreadsheet makes of 1 1/2",
-	workbook.Scientific: "%s shown with an exponent, as a spreadsheet makes of 12E5",
+	workbook.Time:       "the date or time %.40s (a spreadsheet converts text such as 3-1, MARCH1 or 16:9 to a date or time)",
+	workbook.Duration:   "a duration of %s seconds (a spreadsheet converts text such as 25:34 to a duration)",
+	workbook.Fraction:   "%s shown as a fraction (a spreadsheet converts text such as 1 1/2 to a number)",
+	workbook.Scientific: "%s shown with an exponent (a spreadsheet converts text such as 12E5 to a number)",
 }
 
 func (s sheetRecords) roleProblem(r *rawRecord, what role, f field) string {
