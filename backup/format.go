@@ -40,7 +40,7 @@ type Header struct {
 	Diverged uint64 `json:"diverged,omitempty"`
 }
 
-// Write writes a backup, with a function for the snapshot of each shard.
+// Write writes a backup with the header h. Each function in shards writes the snapshot of one shard.
 func Write(to io.Writer, h Header, shards []func(io.Writer) error) error {
 	header, err := json.Marshal(h)
 	if err != nil {
@@ -62,7 +62,7 @@ func Write(to io.Writer, h Header, shards []func(io.Writer) error) error {
 	return packed.Close()
 }
 
-// Reader reads a backup from front to back. Nothing that it gives is to be trusted before [Reader.End].
+// Reader reads a backup from front to back. Do not trust the data until [Reader.End] has verified the checksum.
 type Reader struct {
 	Header
 	content *bufio.Reader
@@ -83,7 +83,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 		err = json.Unmarshal(line, &r.Header)
 	}
 	if d := r.Document; err == nil && (d == nil || d.Birth == nil || len(d.Birth.HashKey) != 16 || len(d.Birth.Incarnation) != 32 || d.Birth.BucketSeconds < 1) {
-		err = errors.New("it describes no cluster")
+		err = errors.New("the backup's header does not describe a valid cluster")
 	}
 	return r, damaged(err)
 }

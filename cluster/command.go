@@ -211,7 +211,7 @@ func (s *State) begin(b Begin) error {
 func (s *State) addNode(n Node) error {
 	if known, ok := s.Nodes[n.ID]; ok {
 		if known.Instance != n.Instance {
-			return refuse("node %s is known already, with another data directory: let it leave first, or join under another id", n.ID)
+			return refuse("node %s is known already, with another data directory: remove that node with headcount leave first, or join under another id", n.ID)
 		}
 		if known.State == Leaving {
 			return refuse("node %s is leaving: wait until it has left", n.ID)
@@ -220,7 +220,7 @@ func (s *State) addNode(n Node) error {
 	}
 	for _, other := range s.Nodes {
 		if other.Peer == n.Peer {
-			return refuse("address %s is node %s's: if that is gone for good, let it leave first", n.Peer, other.ID)
+			return refuse("address %s is in use by node %s: if that node is gone for good, remove it with headcount leave first", n.Peer, other.ID)
 		}
 	}
 	n.State = Joining
@@ -247,7 +247,7 @@ func (s *State) mark(id string, to NodeState) error {
 		return refuse("node %s is leaving", id)
 	}
 	if to == Leaving && len(Place(s.Nodes, 1)[0]) == 1 {
-		return refuse("node %s is the last one: without it the cluster is no more", id)
+		return refuse("node %s is the last one, and a cluster needs at least one node", id)
 	}
 	n.State = to
 	s.Nodes[id] = n

@@ -46,7 +46,7 @@ type Check struct {
 // DifferingMax bounds [Check.Differing].
 const DifferingMax = 200
 
-// Differs reports whether a segment may be among those that differ.
+// Differs reports whether the check may have found a difference in the segment with this title.
 func (c Check) Differs(title string) bool { return c.More || slices.Contains(c.Differing, title) }
 
 // CopyChange is a command that changes [Copy]. It has exactly one field set, apart from BesideRows and Revision.
@@ -111,7 +111,8 @@ func (c *Copy) askForCheck() {
 	}
 }
 
-// Owners returns the incarnations of which the database must have a cursor. There are none while any database will do.
+// Owners returns the incarnations of this cluster and its ancestors. The PostgreSQL database must have a cursor of one of them.
+// Owners returns nil until the cluster has claimed a database.
 func (s *State) Owners() (incarnations []string) {
 	if s.Copy.Claimed == 0 {
 		return nil

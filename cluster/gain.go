@@ -88,11 +88,11 @@ func (r Room) WhyNoSpread(s *State) string {
 	t := r.newTrial(s)
 	switch short := t.spread().pressure > pressureShort; {
 	case r.Spread(s) > len(s.Shards):
-		return "they are due to split"
+		return "the shards are due to split"
 	case !r.areAllStaying(s):
-		return "they do not split while a node is leaving or does not answer"
+		return "the shards do not split while a node is leaving or does not answer"
 	case !short && t.Bytes[s.Widest()] < spreadBytesMin:
-		return fmt.Sprintf("they split by themselves when one takes %d MiB", spreadBytesMin>>20)
+		return fmt.Sprintf("the shards split by themselves when one takes %d MiB", spreadBytesMin>>20)
 	}
 	return "with these nodes, zones and memory limits a split would free no memory, because each shard has a reserve of its own"
 }

@@ -117,8 +117,8 @@ func (g *Gossip) start() (err error) {
 	return nil
 }
 
-// Encrypt starts gossip again with another encryption; [Gossip.Join] finds the others. It must not be called
-// after [Gossip.Close].
+// Encrypt restarts gossip if the encryption has changed; call [Gossip.Join] afterwards to find the other nodes. It must not be
+// called after [Gossip.Close].
 func (g *Gossip) Encrypt(e Encryption) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -179,7 +179,7 @@ func (a *aliveNodes) NotifyLeave(n *memberlist.Node) {
 	a.mu.Unlock()
 }
 
-// Close tells the others that this node leaves, and stops.
+// Close tells the other nodes that this node leaves, and stops gossip.
 func (g *Gossip) Close() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

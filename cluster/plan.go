@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// Load is what placement knows beside the document.
+// Load is the input of [Plan] that is not in the cluster's document: free memory, shard sizes and missing leaders.
 type Load struct {
 	Free       map[string]int64 // bytes of memory, of the nodes that can take a replica now
 	Bytes      map[int]int64    // by shard
@@ -33,7 +33,7 @@ func Plan(s *State, load Load) []Move {
 	return p.moves
 }
 
-// FirstVoters places the shards of a new cluster, whose nodes lead in turn.
+// FirstVoters returns the voters of each shard of a new cluster. The preferred leaders are assigned to the nodes in turn.
 func FirstVoters(nodes []Node, shards, replicas int) (voters [][]string) {
 	s := &State{Birth: &Birth{Shards: shards}, Settings: Settings{Growth: Growth{Replicas: replicas}}, Nodes: map[string]Node{}}
 	load := Load{Free: map[string]int64{}}

@@ -44,7 +44,7 @@ func (r Room) ForNextOf(s *State, shards int) error {
 	return r.newTrial(s).reach(shards) // full memory may need more than one
 }
 
-// ForShards returns a *Refusal unless there can be so many shards, after the moves that are due.
+// ForShards returns a *Refusal unless the nodes have the memory for the given number of shards, after the moves that are due.
 func (r Room) ForShards(s *State, shards int) error {
 	if shards <= len(s.Shards) {
 		return nil

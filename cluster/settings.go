@@ -155,7 +155,7 @@ func (s Settings) Differences(other Settings) []string {
 	return slices.DeleteFunc(SettingKeys(), func(key string) bool { return ours[key].value == theirs[key].value })
 }
 
-// FileSettings returns what cluster.yml said last.
+// FileSettings returns the settings as they were last read from cluster.yml.
 func (s *State) FileSettings() Settings { return *cmp.Or(s.FromFile, &s.Settings) }
 
 // takeFile takes the keys that have changed in cluster.yml.

@@ -32,14 +32,14 @@ type Move struct {
 	Voters []string `json:"voters"`
 }
 
-// Settled says that a shard's group is what a [Shard.Revision] asked for.
+// Settled is the command that records that a shard's Raft group has the configuration of a [Shard.Revision].
 type Settled struct {
 	Shard    int    `json:"shard"`
 	Revision uint64 `json:"revision"`
 	Fence    Fence  `json:"fence"`
 }
 
-// Split divides a shard. It names the child, so that a repetition is refused.
+// Split divides a shard. The command names the new shard, so that a repeated command is refused.
 type Split struct {
 	Parent int `json:"parent"`
 	Child  int `json:"child"`

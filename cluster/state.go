@@ -79,7 +79,8 @@ type Resync struct {
 	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a record of the indexes; from version 12 on
 }
 
-// ResyncedAt returns an index up to which a resync has given a shard all that PostgreSQL has; 0 if there was none.
+// ResyncedAt returns the log index up to which the last resync has given a shard all that PostgreSQL has, or 0 if there was no
+// resync.
 func (s *State) ResyncedAt(shard uint32) uint64 {
 	if last := s.Resynced; last != nil && int(shard) < len(last.Indexes) {
 		return last.Indexes[shard]
@@ -95,7 +96,7 @@ type Replacement struct {
 	Key    string `json:"key"`    // of the request, so that its repetition is known
 }
 
-// Birth is what is fixed for the life of a cluster.
+// Birth holds the properties that are fixed when a cluster is created.
 type Birth struct {
 	Incarnation   string `json:"incarnation"` // 32 hexadecimal digits
 	HashKey       []byte `json:"hashKey"`     // 16 bytes
@@ -119,14 +120,14 @@ type Ancestor struct {
 	Indexes     []uint64 `json:"indexes"` // by shard: the last entry that both have
 }
 
-// Founder is one of the first nodes, as it was then.
+// Founder is one of the cluster's first nodes, as it was when the cluster was created.
 type Founder struct {
 	ID       string `json:"id"`
 	Instance string `json:"instance"`
 	Peer     string `json:"peer,omitempty"` // in logs of former versions: [State.Nodes] knows better
 }
 
-// NodeState is where a node is in its life.
+// NodeState is the stage of a node's membership in the cluster, such as [Joining] or [Leaving].
 type NodeState string
 
 // The states of a node. See the package documentation.

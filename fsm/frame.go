@@ -38,7 +38,7 @@ func newFrameWriter(w io.Writer) *frameWriter {
 
 func (f *frameWriter) frame(kind byte, payload []byte) error {
 	if len(payload) > frameBytesMax {
-		return fmt.Errorf("frame %q of %d bytes: no machine would restore it", kind, len(payload))
+		return fmt.Errorf("frame %q of %d bytes: too large to be restored", kind, len(payload))
 	}
 	var head [5]byte
 	head[0] = kind

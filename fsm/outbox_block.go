@@ -130,7 +130,7 @@ func (d *decoder) outboxEntry() outboxEntry {
 func nextOutboxEntry(data []byte) (e outboxEntry, rest []byte) {
 	d := decoder{data: data}
 	if e = d.outboxEntry(); d.err != nil {
-		panic(fmt.Sprintf("fsm: the outbox holds what is no entry: %v", d.err))
+		panic(fmt.Sprintf("fsm: the outbox holds a malformed entry: %v", d.err))
 	}
 	return e, d.data
 }

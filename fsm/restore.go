@@ -17,7 +17,7 @@ import (
 func (m *Machine) Restore(r io.ReadCloser) error { return m.restore(r, 0, func() {}) }
 
 // ErrTooLarge means that a snapshot needs more memory than [Machine.RestoreWithin] was allowed to use.
-var ErrTooLarge = errors.New("it needs more memory than it may take")
+var ErrTooLarge = errors.New("the snapshot needs more memory than is allowed")
 
 // RestoreWithin is like [Machine.Restore], but fails with [ErrTooLarge] as soon as the new state's [Machine.UsedBytes]
 // exceeds bytesMax. A bytesMax of 0 means no limit.
@@ -157,7 +157,7 @@ func (x *restorer) header(d *decoder) error {
 	}
 	want := x.config.append(nil)
 	if got := d.bytes(len(want), len(want)); !bytes.Equal(got, want) {
-		return errors.New("it is of another cluster or shard")
+		return errors.New("the snapshot is of another cluster or shard")
 	}
 	if v >= snapshotPrepared {
 		x.first = min(v, snapshotLeaves) // the frames of later versions are in the same order

@@ -64,7 +64,7 @@ func (a account) own(paths ...string) error {
 	}
 	for _, path := range paths {
 		if err := os.Lchown(path, int(a.uid), int(a.gid)); err != nil {
-			return fmt.Errorf("hand %s to %s: %w", path, a.name, err)
+			return fmt.Errorf("change the owner of %s to %s: %w", path, a.name, err)
 		}
 	}
 	return nil

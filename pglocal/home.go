@@ -111,7 +111,7 @@ func basesElsewhere(dir string) []string {
 // In a temporary directory somebody else may have been there first.
 func openToAll(dir string) error {
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
-		return fmt.Errorf("create a place for databases: %w", err)
+		return fmt.Errorf("create a directory for databases: %w", err)
 	}
 	info, err := os.Lstat(dir)
 	if err != nil {
@@ -137,7 +137,7 @@ func tie(asked, elsewhere home) (differed bool, err error) {
 		err = os.WriteFile(asked.token(), token, 0o600)
 	}
 	if err != nil {
-		return false, fmt.Errorf("tie %s to %s: %w", asked, elsewhere, err)
+		return false, fmt.Errorf("link the directory %s to %s: %w", asked, elsewhere, err)
 	}
 	if held, err := os.ReadFile(elsewhere.token()); err == nil && string(held) == string(token) {
 		return false, nil

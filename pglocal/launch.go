@@ -137,7 +137,7 @@ func openLog(h home, a account) (log *os.File, begin int64, err error) {
 func whyEnded(h home, begin int64) error {
 	text, err := os.ReadFile(h.log())
 	if err != nil {
-		return fmt.Errorf("it ended, and its log cannot be read: %w", err)
+		return fmt.Errorf("the server exited, and its log cannot be read: %w", err)
 	}
 	said := bytes.TrimSpace(text[min(begin, int64(len(text))):])
 	switch {

@@ -16,7 +16,7 @@ import (
 	"headcount/internal/lockfile"
 )
 
-// Options of [Start].
+// Options configures [Start].
 type Options struct {
 	Dir    string       // the directory the server lives in; created if missing
 	Port   int          // on 127.0.0.1; 0: any

@@ -46,7 +46,7 @@ func (r *run) awaitParents(ctx context.Context, overtakes bool) (held []string, 
 		for looks := 1; ; looks++ {
 			theirs, err := r.writer.Cursor.Peek(ctx, shard)
 			if err != nil {
-				return nil, fmt.Errorf("read the cursor of shard %d, which this one was split from: %w", shard, err)
+				return nil, fmt.Errorf("read the cursor of shard %d, which this shard was split from: %w", shard, err)
 			}
 			titles := theirs.Until(index).Held()
 			if theirs.Through >= index && (titles == nil || overtakes) {

@@ -76,7 +76,7 @@ func (r *run) recoverBehind(ctx context.Context, acked, dropped uint64) error {
 	}
 	if index := r.writer.Cursor.Position().At.Index(); index < acked {
 		r.sink.stats.refill(r.stream, acked)
-		r.logger.Warn("PostgreSQL has lost recent writes, as after a restore or a failover: they are copied again", "from", index, "to", acked)
+		r.logger.Warn("PostgreSQL has lost recent writes, as after a restore or a failover: those writes are being copied again", "from", index, "to", acked)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (r *run) lookForResync(ctx context.Context) error {
 
 // errSetBackAgain means that the cursor is beyond the log a second time, which this cluster alone can hardly cause.
 var errSetBackAgain = fmt.Errorf("%w: PostgreSQL's cursor is ahead of the shard's log once more: another cluster of the same incarnation, "+
-	"such as one on copies of these disks, writes to this database, or it failed over to a standby that lags; see docs/POSTGRES.md", outbox.Err)
+	"such as one on copies of these disks, writes to this database, or PostgreSQL failed over to a standby that lags; see docs/POSTGRES.md", outbox.Err)
 
 // recoverAhead handles a cursor that is ahead of what was acknowledged. Mostly, this leader or one before it could not
 // acknowledge its last flushes. But if the cursor is beyond everything that they can have flushed, the log was set back: its
@@ -132,7 +132,7 @@ func (r *run) recoverAhead(ctx context.Context) error {
 		back.Finally = r.heir.NoteRepeats(outbox.Repeats{After: reach, Number: node.Revision()})
 	}
 	if err := r.writer.Write(ctx, back); err != nil {
-		return fmt.Errorf("take the cursor back: %w", err)
+		return fmt.Errorf("move the shard's cursor in PostgreSQL back: %w", err)
 	}
 	r.recovery.tookBack = true
 	return nil
@@ -157,7 +157,7 @@ func (r *run) noteGap(ctx context.Context, to writer.Position, lost uint64, sqlN
 		r.recovery.gap = gap
 		r.sink.stats.gap(r.stream, gap)
 		r.logger.Error("PostgreSQL lacks memberships: it was restored from an older backup, is a new database, or the copy began after the first writes. "+
-			"What was written between these indexes is missing there until it is written again",
+			"The writes between the log indexes from and to are missing in PostgreSQL until they are written again",
 			"from", gap.From, "to", gap.To)
 	}
 	note := database.SQL(sqlNote, r.stream.Incarnation, int32(r.stream.Shard), int64(lost))

@@ -220,6 +220,6 @@ func (r *run) keepsSuppressions(ctx context.Context) (bool, error) {
 	if needed == migrate.Suppressions || r.sink.schema.Has(migrate.Suppressions) {
 		return true, nil
 	}
-	r.logger.Warn("users are suppressed in the cluster, but PostgreSQL keeps no suppressions until all nodes are upgraded: repeat them then")
+	r.logger.Warn("users are suppressed in the cluster, but PostgreSQL keeps no suppressions until all nodes are upgraded: repeat the suppressions after the upgrade")
 	return false, nil
 }

@@ -180,8 +180,8 @@ func (s *Sink) Close() {
 // Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
 func (s *Sink) Feed() *feed.Feed { return s.feed }
 
-// Seat returns the claimant of the seat. Once a node has been given the claimant, it keeps a second cluster out of the
-// Sink's database.
+// Seat returns the claimant that marks the database as in use by this cluster. Once a node has been given the claimant, it keeps
+// a second cluster out of the Sink's database.
 func (s *Sink) Seat() *seat.Claimant { return s.seat }
 
 // Database returns the Sink's database for reading back what was copied to it.

@@ -74,7 +74,7 @@ func (s *Sink) Wait(shard uint32) string {
 		case state.wait != "":
 			return state.wait
 		case state.cursor < state.refill:
-			return "PostgreSQL was set back, and first gets the writes that it has lost"
+			return "PostgreSQL was set back to an earlier state, so the writes that it has lost are copied first"
 		}
 	}
 	return ""

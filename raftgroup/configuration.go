@@ -60,7 +60,7 @@ func (g *Group) role(servers []raft.Server) Role {
 // Term returns the latest term that this node knows of.
 func (g *Group) Term() uint64 { return g.raft.CurrentTerm() }
 
-// CommitIndex returns the index up to which Raft takes the log for committed.
+// CommitIndex returns the highest log index that Raft knows to be committed.
 func (g *Group) CommitIndex() uint64 { return g.raft.CommitIndex() }
 
 // LastIndex returns the index of the last entry that Raft has, be it committed or not.

@@ -27,8 +27,9 @@ func (g *Group) Loss() error {
 	return nil
 }
 
-// NoteLeader compares the replica with a leader that has committed an entry of its own term, and with it all that it has
-// from earlier ones. This finds a loss while the leader has nothing to send.
+// NoteLeader records a loss if the commit index of the leader id is below what this replica knew to be committed when it was
+// opened. The leader must have committed an entry of its own term, and so all its earlier entries. This check finds a loss even
+// while the leader has nothing to send.
 func (g *Group) NoteLeader(id string, term, committed uint64) {
 	if committed < g.committedBefore && term >= g.Term() {
 		g.noteLoss(id, committed+1)
@@ -55,8 +56,8 @@ func (g guard) CheckLeader(a *raft.AppendEntriesRequest) error {
 	return g.Loss()
 }
 
-// Resend implements [link.Guard]. A leader sends nothing that a follower has by index and term, and that does not show
-// the entries to be equal: see [Group.contradicts]. So a replica that returns asks once for its last committed entry.
+// Resend implements [link.Guard]. A leader does not resend an entry whose index and term the follower has, but those two do not
+// prove that the entries are equal: see [Group.contradicts]. So a replica that returns asks once for its last committed entry.
 func (g guard) Resend(a *raft.AppendEntriesRequest) uint64 {
 	last := g.committedBefore
 	if last <= g.snapshots.Covered() || a.PrevLogEntry < last || a.PrevLogEntry > g.LastIndex() || a.Term < g.Term() || g.resent.Swap(true) {
@@ -71,9 +72,9 @@ func (g guard) CheckCandidate(id string, lastTerm, lastIndex uint64) error {
 	switch may, committed := g.options.MayVoteFor, g.store.Committed(); {
 	case id == g.options.Node:
 	case may != nil && !may(id):
-		return fmt.Errorf("this node has not met %s since it started", id)
+		return fmt.Errorf("this node has not met candidate %s since this process started", id)
 	case lastIndex < committed.Index && lastTerm > committed.Term:
-		return fmt.Errorf("%s lacks entry %d, which is committed", id, committed.Index)
+		return fmt.Errorf("candidate %s lacks entry %d, which is committed", id, committed.Index)
 	}
 	return g.Loss()
 }
@@ -92,9 +93,9 @@ func (g *Group) contradicts(committed logstore.Position, theirs *raft.Log, hasDa
 }
 
 func (g *Group) noteLoss(leader string, index uint64) {
-	loss := fmt.Errorf("its leader %s lacks entry %d, and the entries up to %d were committed", leader, index, g.store.Committed().Index)
+	loss := fmt.Errorf("the group's leader %s lacks entry %d, although the entries up to %d were committed", leader, index, g.store.Committed().Index)
 	if g.loss.CompareAndSwap(nil, &loss) {
-		g.logger.Error("acknowledged writes are lost: this replica keeps them, and takes no further part", "evidence", loss)
+		g.logger.Error("acknowledged writes are lost: this replica keeps those writes, and takes no further part in its Raft group", "evidence", loss)
 	}
 }
 

@@ -33,8 +33,8 @@ func offline(o Options, use func(*Group) error) error {
 	return nil
 }
 
-// Replay gives o.Machine all that a group of a stopped node has on disk: the last entries too, of which nobody
-// here knows whether they were committed.
+// Replay restores a stopped node's snapshot of a group into o.Machine, and applies the whole log after it. That includes the last
+// entries, which may never have been committed.
 func Replay(o Options) error {
 	if err := logstore.ReplayJournal(o.Dir); err != nil {
 		return err
@@ -52,7 +52,7 @@ func Replay(o Options) error {
 		}
 		last, err := g.store.LastIndex()
 		if err == nil && max(last, covered) == 0 {
-			return errors.New("it has no data here")
+			return errors.New("the group has no log or snapshot on this node")
 		}
 		for index := covered + 1; index <= last && err == nil; index++ {
 			var entry raft.Log
@@ -73,7 +73,7 @@ func Exists(dir, name string) bool {
 // partial begins the name of a group's directory while that is written or deleted.
 const partial = "partial-"
 
-// Remove deletes all that dir has of a group which is not open. A crash leaves the whole group, or none.
+// Remove deletes a group's files from dir. The group must not be open. A crash leaves the whole group, or none.
 func Remove(dir, name string) error {
 	aside := filepath.Join(dir, partial+name)
 	if err := os.RemoveAll(aside); err != nil || !Exists(dir, name) {

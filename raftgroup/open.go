@@ -50,7 +50,7 @@ func Open(o Options) (_ *Group, err error) {
 	}
 	g.wasEmpty = !hasState
 	if g.wasEmpty && o.HadData {
-		return nil, disk.Damagef("it is gone from %s", dir)
+		return nil, disk.Damagef("the group's data is gone from %s", dir)
 	}
 	if err := g.noteSnapshot(); err != nil {
 		return nil, err

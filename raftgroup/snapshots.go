@@ -53,8 +53,8 @@ func (g *Group) RequireSnapshot(index uint64) { g.snapshotRequired.Store(index) 
 // OwesSnapshot reports whether the snapshot that was last required is still missing.
 func (g *Group) OwesSnapshot() bool { return g.snapshots.Covered() < g.snapshotRequired.Load() }
 
-// FreeDisk deletes the snapshot before the last. It also makes the next one due, if that would take gainMin bytes less than
-// the last one and the log together. nextBytes estimates its size.
+// FreeDisk deletes the snapshot before the last. It also makes a new snapshot due if that snapshot, whose estimated size is
+// nextBytes, would be at least gainMin bytes smaller than the last snapshot and the log together.
 func (g *Group) FreeDisk(nextBytes, gainMin int64) {
 	list, err := g.snapshots.List() // newest first
 	if err = errors.Join(err, g.snapshots.RetireOlder()); err != nil {

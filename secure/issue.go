@@ -113,7 +113,8 @@ func (d Dir) MakeClient(name string, lifetime time.Duration) error {
 	})
 }
 
-// MakeLocal makes all that nodes on this machine need. An authority that is there stays.
+// MakeLocal makes the certificates that the given nodes need to run on localhost. It also makes a certificate authority, unless
+// the directory has one.
 func (d Dir) MakeLocal(ids ...string) error {
 	if err := d.MakeAuthority(AuthorityLifetime); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err

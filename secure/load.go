@@ -37,7 +37,7 @@ func LoadAuthorities(path string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Identity is what a node shows, and whom it trusts.
+// Identity is a node's certificate, with the certificate authorities that the node trusts.
 type Identity struct {
 	Certificate *tls.Certificate
 	Authorities *x509.CertPool

@@ -43,7 +43,7 @@ func NewPorts(known func(id string) bool, logger *slog.Logger) *Ports {
 	return p
 }
 
-// Update puts other settings in force.
+// Update replaces the TLS settings of the ports.
 func (p *Ports) Update(s Settings) {
 	var http *tls.Config
 	if s.HTTP != nil {
@@ -61,7 +61,8 @@ func (p *Ports) Update(s Settings) {
 	}
 }
 
-// HTTP wraps the clients' port. It refuses nobody: the API does, which can say why.
+// HTTP wraps the listener of the HTTP port in TLS, if TLS is on. It refuses no client: the API does that, because the API can
+// reply with a reason.
 func (p *Ports) HTTP(ln net.Listener) net.Listener {
 	return listener{ln, func(socket net.Conn) net.Conn {
 		if config := p.http.Load(); config != nil {
@@ -95,7 +96,7 @@ func (p *Ports) Dialled(ctx context.Context, socket net.Conn, id string) (net.Co
 	}
 	t := tls.Client(socket, p.peerConfig(id))
 	if err := t.HandshakeContext(ctx); err != nil {
-		p.logRefusal("no TLS with a peer", socket, err)
+		p.logRefusal("the TLS handshake with a peer has failed", socket, err)
 		return nil, err
 	}
 	c := &conn{Conn: socket}

@@ -25,7 +25,7 @@ const (
 
 // Why a way is left.
 var (
-	errWayFailed = errors.New("the way to the peer has failed")
+	errWayFailed = errors.New("the route to the peer has failed")
 	errLinkBack  = errors.New("the direct link to the peer is back")
 )
 
@@ -181,8 +181,8 @@ func (t *Transport) changeWay(node string, l *link, relay string, why error) {
 	t.mu.Unlock()
 	old.leave(why)
 	if relay != "" {
-		t.config.Logger.Warn("no direct link to a node: reaching it through another", "peer", node, "relay", relay)
+		t.config.Logger.Warn("no direct link to a node: reaching it through another node", "peer", node, "relay", relay)
 	} else {
-		t.config.Logger.Info("no longer reaching a node through another", "peer", node, "relay", old.relay, "reason", why)
+		t.config.Logger.Info("no longer reaching a node through another node", "peer", node, "relay", old.relay, "reason", why)
 	}
 }

@@ -110,7 +110,7 @@ func readFrame(r io.Reader) (id uint64, kind byte, payload []byte, err error) {
 	}
 	n := binary.LittleEndian.Uint32(head[9:])
 	if n > RequestBytesMax {
-		return 0, 0, nil, fmt.Errorf("a frame of %d bytes: more than %d", n, RequestBytesMax)
+		return 0, 0, nil, fmt.Errorf("a frame of %d bytes exceeds the limit of %d", n, RequestBytesMax)
 	}
 	payload = make([]byte, n)
 	_, err = io.ReadFull(r, payload)

@@ -84,7 +84,7 @@ func readHeader(r io.Reader) (h header, err error) {
 		return h, err
 	}
 	if [4]byte(fixed[:4]) != magic {
-		return h, errors.New("this is Headcount's peer port, and that was not its protocol")
+		return h, errors.New("this is Headcount's peer port, and the client did not speak the peer protocol")
 	}
 	h.carries = fixed[4]
 	h.group = binary.LittleEndian.Uint32(fixed[5:])

@@ -169,7 +169,7 @@ func (c *caller) forget(id, received uint64, ago time.Duration) {
 	silent := c.mu.received == received && ago >= silenceMax
 	c.mu.Unlock()
 	if silent {
-		c.close(errors.New("the peer is silent"))
+		c.close(errors.New("the peer has stopped answering"))
 	}
 }
 

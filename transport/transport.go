@@ -223,11 +223,11 @@ func (t *Transport) check(h header) error {
 	case h.node != t.config.Node && (h.node != "" || h.isRaft()):
 		return fmt.Errorf("this is node %q, not %q", t.config.Node, h.node)
 	case h.instance != Instance{} && h.instance != t.config.Instance:
-		return errors.New("this node has another data directory than the cluster knows")
+		return errors.New("this node has another data directory than the one that the cluster has on record")
 	case h.isRaft() && h.instance == Instance{} && !t.config.AcceptUnaddressed():
 		return errors.New("this node has no data yet and waits to be admitted")
 	case !h.isRaft() && h.carries != carriesRequests && h.carries != carriesTunnel:
-		return fmt.Errorf("unknown use %d of a connection", h.carries)
+		return fmt.Errorf("unknown connection type %d", h.carries)
 	}
 	return nil
 }

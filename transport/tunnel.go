@@ -73,7 +73,7 @@ func (t *Transport) serveTunnel(conn net.Conn, h header) {
 // a member to be.
 func (t *Transport) dialTarget(h header) (net.Conn, error) {
 	if !t.isMember(h.target, h.targetAddress) {
-		return nil, fmt.Errorf("this node knows no other node %q at %q", h.target, h.targetAddress)
+		return nil, fmt.Errorf("this node cannot relay the connection: it knows no other node %q at the address %q", h.target, h.targetAddress)
 	}
 	ctx, cancel := context.WithTimeout(t.ctx, dialTimeout)
 	defer cancel()

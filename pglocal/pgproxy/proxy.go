@@ -40,7 +40,7 @@ type Proxy struct {
 	done  atomic.Int64
 }
 
-// Listen passes connections to the address on to the target, both host:port.
+// Listen starts a proxy that listens on address and forwards connections to target. Both are host:port.
 func Listen(address, target string) (*Proxy, error) {
 	listener, err := net.Listen("tcp4", address)
 	if err != nil {
@@ -62,11 +62,10 @@ func (p *Proxy) Address() string { return p.listener.Addr().String() }
 // Arm sets the harm for the next matching commit, in place of any that was armed before. nil disarms the proxy.
 func (p *Proxy) Arm(h *Harm) { p.armed.Store(h) }
 
-// Done returns how many harms were done.
+// Done returns how many faults have been injected.
 func (p *Proxy) Done() int64 { return p.done.Load() }
 
-// Close cuts all connections and returns when nothing of them is left. A Hold must have
-// returned, or it waits for it.
+// Close cuts all connections, and waits for their goroutines, including any call of Hold that is under way.
 func (p *Proxy) Close() {
 	p.end()
 	_ = p.listener.Close()

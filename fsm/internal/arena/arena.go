@@ -71,7 +71,7 @@ func (a *Arena) At(r Ref) []byte {
 	return a.chunks.At(number)[from:to:to]
 }
 
-// Alloc returns an object of at least so many bytes, which must be more than none. Its content is arbitrary.
+// Alloc returns an object of at least the given number of bytes, which must be positive. Its content is arbitrary.
 func (a *Arena) Alloc(bytes int) Ref {
 	size := SizeFor(bytes)
 	lines := size / lineBytes

@@ -20,7 +20,7 @@ func (t *Histogram) Prefetch(bucket uint32) {
 	}
 }
 
-// Cell finds the cell, whatever was probed before.
+// Cell starts a new probe: it finds the cell of a bucket, and prefetches that cell.
 func (b *Probe) Cell(t *Histogram, m *Memory, bucket uint32) {
 	number, cell, _ := place(bucket)
 	*b = Probe{bucket: bucket}
@@ -30,7 +30,7 @@ func (b *Probe) Cell(t *Histogram, m *Memory, bucket uint32) {
 	}
 }
 
-// Number finds the number that the cell refers to.
+// Number finds and prefetches the counter that the probed cell refers to.
 func (b *Probe) Number(m *Memory) {
 	if b.cell == nil {
 		return

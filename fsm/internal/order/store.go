@@ -40,7 +40,7 @@ type Value struct {
 	Removal bool
 }
 
-// Before reports whether v loses against w.
+// Before reports whether v is ordered before w, so that w wins. If their order values are equal, a removal wins.
 func (v Value) Before(w Value) bool {
 	return v.Order < w.Order || v.Order == w.Order && !v.Removal && w.Removal
 }
@@ -101,7 +101,7 @@ func (s *Store) Prefetch(k Key) {
 	}
 }
 
-// Get returns the value of a key, unless its time is over.
+// Get returns the value of a key. ok is false if the store has no value for the key, or the value has expired.
 func (s *Store) Get(k Key) (v Value, ok bool) {
 	p := s.parts[partOf(k)]
 	if p == nil {
@@ -111,7 +111,7 @@ func (s *Store) Get(k Key) (v Value, ok bool) {
 	return p.slots.All[i].value(), found && p.slots.All[i].until() >= s.header.Clock
 }
 
-// Put remembers a value for the window, in the place of any other of its key.
+// Put stores the value of a key until the window has passed, replacing any earlier value.
 func (s *Store) Put(k Key, v Value) {
 	p, until := s.parts[partOf(k)], s.header.Clock+s.header.Window
 	if p == nil {

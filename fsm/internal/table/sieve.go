@@ -57,7 +57,7 @@ func (s *Sieve) begin(l Leaf) (end int) {
 	return h.offset(int(h.words))
 }
 
-// Take marks the users of a leaf, which is not nil. It must stay valid until Reset.
+// Take marks the users of a leaf, which is not nil. The leaf must stay valid until Reset.
 func (s *Sieve) Take(l Leaf) {
 	if s.users > SieveUsers {
 		panic("table: a sieve is full")

@@ -38,7 +38,8 @@ func (t *Table) Used() int64 { return t.leaves.Used() + t.directory.bytes() }
 // Leaves returns how many leaves the table has, empty ones included.
 func (t *Table) Leaves() int64 { return t.directory.leaves() }
 
-// ExpectAbove says that the buckets to come are above this one. Others can be stored too, at a higher cost.
+// ExpectAbove tells the table that future memberships will end after this bucket. Other memberships can be stored too, at a
+// higher cost.
 func (t *Table) ExpectAbove(bucket uint32) { t.expected.bucket = bucket }
 
 func (t *Table) leaf(r arena.Ref) Leaf {

@@ -58,7 +58,7 @@ func (t *Table) Open(keys Range, recordsMax int) *View {
 // Opened returns how many views were opened so far.
 func (t *Table) Opened() uint64 { return t.opened }
 
-// ClosedUpTo reports whether the first so many views are all closed.
+// ClosedUpTo reports whether all views are closed that existed when [Table.Opened] returned opened.
 func (t *Table) ClosedUpTo(opened uint64) bool {
 	return len(t.views) == 0 || t.views[0].serial > opened
 }

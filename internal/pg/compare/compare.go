@@ -65,7 +65,7 @@ type Cluster interface {
 	Census(ctx context.Context, begin func() ([]uint64, error)) (Census, error)
 }
 
-// Census is what a snapshot of the table must have.
+// Census is the cluster's count of each segment, with which a snapshot of the table is compared.
 type Census struct {
 	At            int64               `json:"at"` // the end of a bucket that has not ended; only later expiries count
 	BucketSeconds int64               `json:"bucketSeconds"`
@@ -123,7 +123,7 @@ type Segment struct {
 	differed       int   // in so many rounds in a row
 }
 
-// Verdict is about a segment.
+// Verdict is the outcome of the comparison for one segment.
 type Verdict int
 
 // The verdicts.
@@ -133,7 +133,8 @@ const (
 	Different
 )
 
-// Difference is a row, and the expiry that the cluster has in its place, or 0.
+// Difference is a row of the table that differs from the cluster. Its field Cluster is the expiry that the cluster has, or 0 for
+// none.
 type Difference struct {
 	Row
 	Cluster int64
@@ -158,7 +159,8 @@ type comparison struct {
 	rested  time.Time // when the next step may begin
 }
 
-// Run compares. After an error, the result has what was found until then.
+// Run compares the table with the cluster: first the rows, unless o.CountsOnly is set, and then the counts. After an error, the
+// result has what was found until then.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
 	c := &comparison{Options: o, Result: Result{Segments: make(map[string]*Segment)}, lookups: Lookups{Rows: o.Cluster.Rows}}
 	if !o.CountsOnly {

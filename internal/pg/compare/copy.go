@@ -12,7 +12,7 @@ import (
 	"headcount/internal/record"
 )
 
-// Copy is the table users of a cluster's own database. Each page of it is a short transaction.
+// Copy is the [Table] for the table users in a cluster's own database. It reads each page in a short transaction.
 type Copy struct {
 	Start       func(context.Context) (pgx.Tx, error) // begins a transaction with a snapshot
 	Incarnation string
@@ -24,7 +24,8 @@ type Copy struct {
 // Somebody else may have written an expiry that has a fraction or is infinite.
 var sqlRows = fmt.Sprintf(`SELECT id, segment, ceil(greatest(0, least(date_part('epoch', expired_segment), %d)))::bigint FROM users `, int64(record.Never))
 
-// Next implements [Table]. It stops at the ID that was greatest at first, or new users with ascending IDs would keep it going.
+// Next implements [Table]. It stops at the ID that was greatest when the scan began. Otherwise new users with ascending IDs could
+// prolong the scan forever.
 func (c *Copy) Next(ctx context.Context) ([]Row, error) {
 	tx, err := c.Start(ctx)
 	if err != nil {

@@ -88,11 +88,11 @@ func (s state) resume(ctx context.Context, tx pgx.Tx, q Query, resumed int64) (c
 	case err != nil:
 		return c, err
 	case c.number < s.tail.number && !s.tailIsGap:
-		cause = "the events after it are older than changes.keep"
+		cause = "the events after the cursor are older than changes.keep"
 	case c.place != found:
 		cause = "events were lost when PostgreSQL or the cluster was restored"
 	case missesErasure:
-		cause = "an erasure after it has left the feed, as cluster.purge_within demands"
+		cause = "an erasure event after the cursor has been deleted from the feed, as cluster.purge_within demands"
 	case resumed > max(c.number, c.resumed):
 		cause = "one of the requested segments was not watched for part of the time since the cursor, so events may be missing"
 	default:

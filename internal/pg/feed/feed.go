@@ -19,7 +19,7 @@ const (
 	statementMax = 30 * time.Second
 )
 
-// Options of [Open].
+// Options configures [Open].
 type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
 	Seat    *seat.Claimant              // nil: any cluster may use the database

@@ -11,7 +11,7 @@ import (
 	"headcount/internal/csvsafe"
 )
 
-// File is a page and all that follow it, as csv, spreadsheet or ndjson. It holds one page at a time, and returns
+// File encodes a page of the feed and all later pages as csv, spreadsheet or ndjson. It holds one page at a time, and returns
 // [io.EOF] only after the last event.
 type File struct {
 	format string

@@ -44,7 +44,8 @@ type chore struct {
 	err  error
 }
 
-// Keep follows the watches, seeds them, reports expiries and deletes what is old, until ctx ends.
+// Keep maintains the feed until ctx ends. It tells PostgreSQL which segments are watched, registers the members of newly watched
+// segments, records expiry events, and deletes old events.
 func (f *Feed) Keep(ctx context.Context) {
 	mt := &maintainer{Feed: f, head: -1}
 	mt.unneeded.Store(f.Facts().Now)
@@ -52,7 +53,7 @@ func (f *Feed) Keep(ctx context.Context) {
 		{name: "telling PostgreSQL which segments are watched", do: mt.follow},
 		{name: "reporting expiries", do: mt.expire},
 		{name: "deleting old events and erased IDs", do: mt.tidy},
-		{name: "deleting the rows of an ended watch", do: func(ctx context.Context) error { return mt.repeat(ctx, sqlClear) }},
+		{name: "deleting the rows of a segment that is no longer watched", do: func(ctx context.Context) error { return mt.repeat(ctx, sqlClear) }},
 		{name: "registering the members of a newly watched segment (which delays its expiry events)", do: mt.seed},
 	}
 	var running sync.WaitGroup
@@ -77,7 +78,7 @@ func (f *Feed) Keep(ctx context.Context) {
 	f.maintainer.CompareAndSwap(mt, nil)
 }
 
-// Findings say what is overdue, if this node keeps the feed.
+// Findings reports the overdue tasks of [Feed.Keep], if this node runs them.
 func (f *Feed) Findings() []finding.Finding {
 	mt := f.maintainer.Load()
 	if mt == nil {

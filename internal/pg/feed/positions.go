@@ -20,8 +20,8 @@ func (f *Feed) positionKey(name string) string {
 	return name
 }
 
-// Position returns the cursor that is stored for a webhook, or "". A gap may have taken it, so after one, a webhook that
-// has none gets a cursor that is gone.
+// Position returns the cursor that is stored for a webhook, or "". The stored cursor may have been lost in a gap. So after a gap,
+// a webhook without a stored cursor gets a cursor for which [Feed.Read] returns [ErrGone].
 func (f *Feed) Position(ctx context.Context, name string) (after string, err error) {
 	err = f.view(ctx, func(ctx context.Context, tx pgx.Tx, s state) error {
 		if s.revision == 0 {

@@ -72,7 +72,7 @@ func (f *Feed) require(ctx context.Context, tx pgx.Tx, least pglayout.Progress) 
 		setBack = setBack || has.Progress[shard].Done < at.Done || has.Progress[shard].Reached() < at.Reached()
 	}
 	if err == nil && setBack {
-		return errors.New("PostgreSQL has just gone back to an earlier state and may lack an erasure, so nobody was listed: ask again")
+		return errors.New("PostgreSQL has just gone back to an earlier state and may lack an erasure, so no events were returned: ask again")
 	}
 	return err
 }

@@ -6,7 +6,7 @@ import (
 	"headcount/internal/pg/pgurl"
 )
 
-// Recording is what a flush does to the feed.
+// Recording holds the events and timers that one flush writes to the feed.
 type Recording struct {
 	earliest  int64 // the flush is fenced if the horizon has passed this time
 	writes    bool  // it has events or timers

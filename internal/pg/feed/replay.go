@@ -31,7 +31,7 @@ type Step struct {
 	Held         bool // its segment's timers wait for it, so the horizon does not concern it
 }
 
-// Append adds a step to a list if it concerns the feed. An erasure does even after the last watch has ended.
+// Append appends s to a list if the step's segment is watched. It appends an erasure if any segment has ever been watched.
 func (w Watches) Append(to []Step, s Step) []Step {
 	if w.numbers[s.Segment] != 0 || s.Op == Erase && w.Revision != 0 {
 		return append(to, s)
@@ -82,8 +82,8 @@ LEFT JOIN LATERAL (SELECT due FROM headcount_timers WHERE id = k.id AND watch = 
 ORDER BY k.place`
 )
 
-// Begin finds the memberships that some steps, at least one, depend on. [Replay.Read] comes next. For both, the shard's
-// cursor must be just before the steps.
+// Begin starts a [Replay] of one or more steps, and finds the memberships that the steps depend on. Call [Replay.Read] next.
+// During both calls, the shard's cursor must be just before the steps.
 func (w Watches) Begin(ctx context.Context, tx pgx.Tx, steps []Step) (_ *Replay, err error) {
 	r := &Replay{watches: w, users: map[string][]*membership{}, keys: make(map[key]*membership, len(steps)), last: steps[len(steps)-1]}
 	if r.state, err = readState(ctx, tx); err != nil {
@@ -129,7 +129,8 @@ func (r *Replay) membership(k key) *membership {
 	return m
 }
 
-// Read gets the timers of one of some equal parts of the memberships, counted from 0. The parts may be read concurrently.
+// Read divides the replay's memberships into equal parts, and loads the timers of the part with the given number, counted from 0.
+// The parts may be read concurrently.
 func (r *Replay) Read(ctx context.Context, tx pgx.Tx, part, parts int) error {
 	all := r.all[part*len(r.all)/parts : (part+1)*len(r.all)/parts]
 	var ids []string
@@ -160,7 +161,7 @@ func (r *Replay) time(s Step) int64 {
 // ended returns the latest expiry that is no longer counted at a step.
 func (r *Replay) ended(s Step) int64 { return r.time(s) / r.state.bucket * r.state.bucket }
 
-// Record takes the next of the steps, at least one, and returns the end of their flush.
+// Record turns the next steps, at least one, into events, and returns the [Recording] that ends their flush.
 func (r *Replay) Record(steps []Step, now int64) *Recording {
 	e := events{Replay: r}
 	for _, s := range steps {

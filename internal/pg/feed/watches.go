@@ -85,7 +85,7 @@ const sqlIsFit = `
 SELECT current_setting('server_encoding') IN ('UTF8', 'SQL_ASCII') AND bool_and(has_table_privilege('headcount_' || name, privilege))
 FROM unnest('{feed, watches, timers, changes, change_days}'::text[]) AS name, unnest('{SELECT, INSERT, UPDATE, DELETE}'::text[]) AS privilege`
 
-// Prepare makes sure that the database can take a new watch, and calls [Feed.AwaitCopy].
+// Prepare makes sure that the database is ready for a segment to be watched, and calls [Feed.AwaitCopy].
 func (f *Feed) Prepare(ctx context.Context) error {
 	if err := f.migrate(ctx); err != nil {
 		return err
@@ -99,8 +99,8 @@ func (f *Feed) Prepare(ctx context.Context) error {
 	return nil
 }
 
-// AwaitCopy gives the copy some seconds for the writes that are acknowledged already, because a watch begins and ends
-// where the copy is.
+// AwaitCopy waits a few seconds at most for the acknowledged writes to reach PostgreSQL, because watching a segment begins and
+// ends at the copy's position.
 func (f *Feed) AwaitCopy(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
@@ -116,7 +116,7 @@ func (f *Feed) AwaitCopy(ctx context.Context) {
 	}
 }
 
-var errGap = errors.New("PostgreSQL has a gap, so it may lack renewals")
+var errGap = errors.New("PostgreSQL has a gap, so renewals of memberships may be missing there")
 
 func (f *Feed) oldest(ctx context.Context, tx pgx.Tx) (int64, error) {
 	has, err := pglayout.ReadCopy(ctx, tx, f.Cluster.Facts().Incarnation)
@@ -128,8 +128,8 @@ func (f *Feed) oldest(ctx context.Context, tx pgx.Tx) (int64, error) {
 	return f.Cluster.Oldest(ctx, has.Progress)
 }
 
-// Align gives the database the cluster's watches. It waits for the flushes that have moved their cursors, and all others
-// are fenced. So every flush either knows of a watch, or is committed before its seeding begins.
+// Align updates the database's list of watched segments to match the cluster's. It waits for the flushes that have moved their
+// cursors, and all others are fenced. So every flush either knows of a watch, or is committed before its seeding begins.
 func (f *Feed) Align(ctx context.Context) error {
 	select {
 	case f.aligning <- struct{}{}:
@@ -165,14 +165,14 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 	b.Queue(pglayout.SQLHoldCursors)
 	b.Queue(SQLRaise, c.Stamp)
 	if have.areAhead(c) || have.areInherited(c) && len(begun)+len(ended) > 0 {
-		f.o.Logger.Warn("readers of the feed must start anew: the cluster has gone back to other watches or to an earlier time")
+		f.o.Logger.Warn("readers of the feed must start anew: the cluster was restored to an earlier time, or to a different set of watched segments")
 		b.Queue(SQLGap)
 	}
 	if have.areAhead(c) {
 		begun, ended = missing(c.Watches, nil), missing(have.numbers, nil)
 		b.Queue(`UPDATE headcount_feed SET horizon = $1`, c.Now)
 	}
-	f.o.Logger.Info("the feed's watches change", "begun", begun, "ended", ended)
+	f.o.Logger.Info("the set of watched segments changes", "begun", begun, "ended", ended)
 	b.Queue(`UPDATE headcount_watches SET segment = NULL, seeding = NULL WHERE segment = ANY ($1::text[])`, ended)
 	b.Queue(`UPDATE headcount_feed SET revision = headcount_stamp(revision), incarnation = $1, bucket = $2`, c.Incarnation, c.Bucket)
 	b.Queue(sqlRemember, ended, c.Now)

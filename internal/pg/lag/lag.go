@@ -16,14 +16,15 @@ const (
 	pendingMax  = 1 << 14               // further writes are joined to the last
 )
 
-// Limit is how far a sender may be ahead: by Age, and by the records that the copy takes in that time.
+// Limit is how far a sender may be ahead of the copy to PostgreSQL: by the time Age, and by the number of records that are copied
+// in that time.
 type Limit struct {
 	Age                    time.Duration
 	RecordsMin, RecordsMax int64 // whatever the rate
 }
 
-// Window has the writes of one sender that the copy lacks. V is the version of a write. The zero value is ready. It
-// reads no clock, and has no lock.
+// Window tracks the writes of one sender that have not reached PostgreSQL yet. V is the version of a write. The zero value is
+// ready. It reads no clock, and has no lock.
 type Window[V any] struct {
 	Pending      []Write[V] // oldest first
 	Sent, Copied int64      // records
@@ -49,14 +50,15 @@ func (w *Window[V]) Add(version V, records int64, now time.Time) {
 	w.Pending = append(w.Pending[:min(len(w.Pending), pendingMax-1)], Write[V]{version, w.Sent, w.Sent - w.Copied, now})
 }
 
-// Pass notes that the copy has the first n pending writes.
+// Pass records that the first n pending writes have reached PostgreSQL.
 func (w *Window[V]) Pass(n int, now time.Time) {
 	last := w.Pending[n-1]
 	w.Pending, w.Copied, w.Moved = w.Pending[n:], last.sent, now
 	w.rate = float64(last.lacked) / max(now.Sub(last.at), measuredMin).Seconds()
 }
 
-// IsAhead reports whether the records up to position, a value that Sent has had, are further ahead than the limit.
+// IsAhead reports whether the records up to position are further ahead of the copy than l allows. position is a current or
+// earlier value of w.Sent.
 func (w *Window[V]) IsAhead(position int64, l Limit, now time.Time) bool {
 	if len(w.Pending) == 0 || position <= w.Copied || now.Sub(w.Moved) >= StuckAfter {
 		return false

@@ -9,7 +9,8 @@ import (
 	"headcount/internal/audience"
 )
 
-// Memory is the cluster, which has the last word on who is listed.
+// Memory gives access to the cluster's in-memory state, against which the users from PostgreSQL are checked before they are
+// listed.
 type Memory interface {
 	// Holdings looks users up. The answer includes all writes of the snapshot, and all that were acknowledged before it.
 	Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error)
@@ -30,7 +31,7 @@ const expirySlack = 30
 func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	held, err := s.holdings(ctx, b)
 	if err != nil {
-		return fmt.Errorf("the cluster cannot confirm the users: %w", err)
+		return fmt.Errorf("the listed users could not be checked against the cluster: %w", err)
 	}
 	user := memberships{expiries: make([]int64, len(s.Expr.Titles))}
 	withheld, soon := 0, s.Now()+expirySlack

@@ -80,7 +80,7 @@ func (db *Database) Start(ctx context.Context) (pgx.Tx, error) {
 	return tx, db.pool.Recover(err)
 }
 
-// Stage is how far the database is with some writes.
+// Stage says how far the copying of some writes to PostgreSQL has come.
 type Stage string
 
 // The stages.
@@ -92,7 +92,7 @@ const (
 	Copied      Stage = "copied"
 )
 
-// Copy returns what the database has of a cluster now.
+// Copy returns how far the cluster with this incarnation has been copied to the database.
 func (db *Database) Copy(ctx context.Context, incarnation string) (has pglayout.Copy, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
@@ -116,7 +116,8 @@ func (db *Database) HasOthers(ctx context.Context, incarnation string) (bool, er
 	return pglayout.HasOthers(ctx, tx, incarnation)
 }
 
-// Judge returns what the cluster knows about a snapshot, or an [ErrBehind] to have a later one.
+// Judge decides whether a PostgreSQL snapshot is recent enough for a list. It returns the cluster's [View] if so, and otherwise
+// an [ErrBehind] to ask for a later snapshot.
 type Judge func(context.Context, pglayout.Progress) (View, error)
 
 // List is a page, or a stream that has yet to be read.

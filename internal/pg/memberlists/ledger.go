@@ -10,7 +10,7 @@ import (
 	"headcount/internal/pg/pgurl"
 )
 
-// Ledger is [Database.Copy] with the receipts of the same snapshot.
+// Ledger returns the database's receipts. If there are any, it also returns the result of [Database.Copy] for the same snapshot.
 func (db *Database) Ledger(ctx context.Context, incarnation string) (ledger pglayout.Ledger, has pglayout.Copy, err error) {
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
@@ -23,7 +23,7 @@ func (db *Database) Ledger(ctx context.Context, incarnation string) (ledger pgla
 	return ledger, has, err
 }
 
-// DropReceipts is [pglayout.DropReceipts].
+// DropReceipts runs [pglayout.DropReceipts] in a transaction of its own.
 func (db *Database) DropReceipts(ctx context.Context, receipts []pglayout.Receipt) error {
 	if len(receipts) == 0 {
 		return nil
@@ -33,7 +33,7 @@ func (db *Database) DropReceipts(ctx context.Context, receipts []pglayout.Receip
 	return db.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error { return pglayout.DropReceipts(ctx, tx, receipts) })
 }
 
-// RequireWhole returns an [ErrBehind] if a snapshot has half a change of one of the segments.
+// RequireWhole returns an [ErrBehind] if one of the segments is only partly emptied or replaced in the transaction's snapshot.
 func RequireWhole(ctx context.Context, tx pgx.Tx, titles []string) error {
 	ledger, err := pglayout.ReadLedger(ctx, tx, titles...)
 	if half := ledger.Incomplete(); err == nil && half != nil {

@@ -30,7 +30,8 @@ type Query struct {
 	Limit int    // of a page; 0: all, as a stream
 }
 
-// View is what the cluster knows better than PostgreSQL.
+// View is the information from the cluster that a list needs besides PostgreSQL's rows, such as the time and the sizes of
+// segments.
 type View struct {
 	Now           func() int64 // Unix seconds
 	At            int64        // the snapshot has all earlier writes, so a row that had expired then is nobody's. 0: now
@@ -47,7 +48,8 @@ type View struct {
 	Differs bool
 }
 
-// Take gets a user, and the Unix time at which the user leaves the audience if nothing more is written. It must not keep id.
+// Take is a callback that receives a user's ID, and the Unix time at which the user leaves the audience if nothing more is
+// written. It must not keep id.
 type Take func(id []byte, until int64) error
 
 // Each calls take for each user of an expression, and holds one batch at a time. It changes the planner's settings for

@@ -12,7 +12,7 @@ import (
 // patienceMin keeps a busy server from changing plans where both are quick.
 const patienceMin = 100 * time.Millisecond
 
-var errSlow = errors.New("the plan has used up its time")
+var errSlow = errors.New("the query plan has exceeded its time limit")
 
 // page fills a list, and audits it.
 func (s *selection) page(ctx context.Context, l *List) error {

@@ -9,7 +9,7 @@ import (
 	"headcount/internal/pg/pgurl"
 )
 
-// Remains is what the database has of some users who were erased.
+// Remains says which of some erased users still have rows in the database.
 type Remains struct {
 	Stage    Stage    `json:"stage"`
 	IDs      []string `json:"remaining,omitempty"` // of the users with rows in users or quarantine; only with Copied
@@ -28,8 +28,8 @@ SELECT EXISTS (SELECT FROM (SELECT unnest(ids) AS id FROM headcount_drafts WHERE
 	sqlHasDrafts = `SELECT has_table_privilege(to_regclass('headcount_drafts'), 'SELECT') IS TRUE`
 )
 
-// Remains looks for users whose erasures the database has. The stage is [Changing] while a draft may still hold one of
-// them, and else [Copied].
+// Remains looks for rows of erased users. Their erasures must have been copied to the database already. The stage is [Changing]
+// while a draft may still hold one of them, and else [Copied].
 func (db *Database) Remains(ctx context.Context, ids [][]byte) (Remains, error) {
 	ctx, cancel := context.WithTimeout(ctx, pageMax)
 	defer cancel()

@@ -51,7 +51,7 @@ func (l *List) Stream(f Format) io.ReadCloser {
 	return l.stream
 }
 
-// Close gives up a stream. It may be called again, and for a page.
+// Close abandons the list's stream. It is safe to call Close twice, or on a list that is a page.
 func (l *List) Close() {
 	if l.stream != nil {
 		_ = l.stream.Close() // it cannot fail
@@ -77,7 +77,7 @@ type stream struct {
 }
 
 var (
-	errShort   = errors.New("it is too short, because PostgreSQL differs from the cluster: see headcount status")
+	errShort   = errors.New("it has too few members, because PostgreSQL differs from the cluster: see headcount status")
 	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
 	errTooLong = fmt.Errorf("the list was broken off after %v: continue with the last ID as the parameter after, or use headcount export", streamMax)
 )

@@ -84,7 +84,7 @@ func (s *selection) audit(ctx context.Context) (verdict, error) {
 	pending, err := s.pending(ctx)
 	// A stream whose users are all checked, and whose size can be compared as of its start, is not broken off for this.
 	if err != nil && s.atStart == nil {
-		return verdict{}, fmt.Errorf("the cluster cannot confirm the list: %w", err)
+		return verdict{}, fmt.Errorf("the list could not be checked against the cluster: %w", err)
 	}
 	v := s.judge(pending)
 	if v.differing != nil {

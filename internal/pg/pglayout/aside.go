@@ -6,14 +6,15 @@ import (
 	"slices"
 )
 
-// Aside is what a negative [Cursor] may come with: the large changes of segments that other writes have overtaken.
-// The cursor stays inside the first of them, so whoever knows only the cursor errs on the safe side.
+// Aside lists the jobs that a shard has set aside: changes of large segments that are still being copied while later writes go
+// ahead. Only a negative [Cursor] has jobs. The cursor stays inside the first job, so a reader that knows only the cursor
+// underestimates the progress, which is safe.
 type Aside struct {
 	Through uint64 `json:"through"` // up to here, the database has all erasures, and all writes that belong to no job
 	Jobs    []Job  `json:"jobs"`    // in log order
 }
 
-// Job is an entry that changes large segments, with the later writes to these.
+// Job is a log entry that empties or replaces large segments, together with the later writes to those segments.
 type Job struct {
 	Entry   uint64   `json:"entry"`
 	Titles  []string `json:"titles"`  // of all segments that the entry changes whole
@@ -35,11 +36,11 @@ func (a Aside) AwaitsParents() bool {
 // SQLAside gives the argument of [ParseAside] for a row c of the cursors. It is NULL if the schema has no such column.
 const SQLAside = `(to_jsonb(c) -> 'aside')::text`
 
-// ParseAside returns what is set aside at a cursor. That may be nothing, also if the cursor is negative.
+// ParseAside decodes text, the column aside that is stored with the cursor c. The result may have no jobs, even if c is negative.
 func ParseAside(c Cursor, text *string) (a Aside, _ error) {
 	if c < 0 && text != nil {
 		if err := json.Unmarshal([]byte(*text), &a); err != nil {
-			return a, fmt.Errorf("somebody has changed the column aside of headcount_cursor: %w", err)
+			return a, fmt.Errorf("the column aside of headcount_cursor has a value that Headcount did not write: %w", err)
 		}
 	}
 	if len(a.Jobs) == 0 || a.Cursor() != c {
@@ -48,7 +49,7 @@ func ParseAside(c Cursor, text *string) (a Aside, _ error) {
 	return a, nil
 }
 
-// Cursor returns the cursor that is stored together with a.
+// Cursor returns the cursor that is stored together with this Aside.
 func (a Aside) Cursor() Cursor {
 	if len(a.Jobs) == 0 {
 		return Cursor(a.Through)
@@ -66,7 +67,7 @@ func (a Aside) Owner(entry uint64, title string) uint64 {
 	return 0
 }
 
-// Until returns a as it would be if the log ended at an index. It leaves out the jobs that are done by then.
+// Until returns the Aside as it would be if the log ended at index. It leaves out the jobs that are done by then.
 func (a Aside) Until(index uint64) Aside {
 	a.Through = min(a.Through, index)
 	a.Jobs = slices.DeleteFunc(slices.Clone(a.Jobs), func(j Job) bool { return j.Entry > a.Through || j.Through >= a.Through })
@@ -81,7 +82,7 @@ func (a Aside) Held() (titles []string) {
 	return titles
 }
 
-// Text returns the value of the column.
+// Text returns the value for the column headcount_cursor.aside, or nil if there are no jobs.
 func (a Aside) Text() *string {
 	if len(a.Jobs) == 0 {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// Copy says whether a snapshot of the database is whole, and as of when.
+// Copy describes a snapshot of the database: how far each shard has been copied, and whether writes are missing.
 type Copy struct {
 	Progress    Progress // empty if the cluster has never copied here
 	HalfChanged bool     // a segment is being emptied or replaced, and only a part of it is done
@@ -20,10 +20,11 @@ type Copy struct {
 	LatestGap time.Time // by the database's clock
 }
 
-// Progress says, by shard, how far a snapshot has the cluster's logs.
+// Progress says, by shard, how far the cluster's logs have been copied in a snapshot of the database.
 type Progress map[uint32]Position
 
-// Position is how far a snapshot has a log. Its indexes differ while a large segment is being changed.
+// Position is how far one shard's log has been copied in a snapshot of the database. Its indexes differ while a large segment is
+// being changed.
 type Position struct {
 	Done     uint64    // the snapshot has everything up to here
 	Begun    uint64    // it has nothing after this, except later expiries of unexpired rows
@@ -70,7 +71,7 @@ SELECT shard, index, updated_at, ` + sqlGapID + `, ` + SQLAside + `,
 FROM headcount_cursor AS c WHERE incarnation = $1 OR shard < 0 ORDER BY shard DESC`
 )
 
-// ReadCopy returns what the transaction's snapshot has of a cluster.
+// ReadCopy returns how far the cluster with this incarnation has been copied in the transaction's snapshot.
 func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) {
 	c := Copy{Progress: make(Progress)}
 	var shard int
@@ -101,7 +102,7 @@ func ReadCopy(ctx context.Context, tx pgx.Tx, incarnation string) (Copy, error) 
 	return c, nil
 }
 
-// CloseGaps deletes the notes of gaps. One that has arisen since the IDs were read stays.
+// CloseGaps deletes the records of the gaps with these IDs. A gap that has arisen since the IDs were read stays recorded.
 //
 // It also deletes the notes of lifted suppressions. A gap may have had a later suppression, which a resync must not lift.
 func CloseGaps(ctx context.Context, tx pgx.Tx, ids []string) (closed int64, _ error) {

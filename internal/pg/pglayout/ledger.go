@@ -87,7 +87,7 @@ func ReadLedger(ctx context.Context, tx pgx.Tx, titles ...string) (Ledger, error
 	return ledger, err
 }
 
-// Incomplete returns the segments of which the database has half a change, sorted.
+// Incomplete returns the sorted titles of the segments that are only partly emptied or replaced in the database.
 func (l Ledger) Incomplete() (titles []string) {
 	for title, receipts := range l {
 		if !receipts.IsWhole() {

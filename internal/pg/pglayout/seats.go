@@ -42,7 +42,8 @@ const (
 
 var sqlRaiseNoSeat = `SELECT ` + pgurl.Raise(stateNoSeat, `'another cluster may be using this database, so this one leaves it alone for now: see headcount status'`)
 
-// SeatGuard returns a statement to follow a [Guard]. It fails unless a node of an incarnation has a seat at one of some places.
+// SeatGuard returns a statement to follow a [Guard]. It fails unless a node of the given incarnation has a seat at one of the
+// given places.
 func SeatGuard(incarnation string, places []int64) string {
 	var numbers []string
 	for _, place := range slices.Sorted(slices.Values(places)) { // the same text, for the cache of statements
@@ -78,7 +79,7 @@ ON CONFLICT (incarnation, shard) DO UPDATE SET index = excluded.index, updated_a
 	return err
 }
 
-// Occupancy is who uses a database, as one cluster sees it.
+// Occupancy describes which clusters and nodes use a database, as one cluster sees it.
 type Occupancy struct {
 	Seats []Seat // the seat that was renewed last comes first
 

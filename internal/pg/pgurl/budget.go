@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Purpose is what a node has a [Pool] for. Each has its own quota of the [Budget], so that none holds up another.
+// Purpose is what a node has a [Pool] for. Each purpose has its own quota of the [Budget], so that no pool holds up another.
 type Purpose int
 
 // The purposes.
@@ -25,7 +25,8 @@ func (p Purpose) isReader() bool { return p == ForLists || p == ForFeedReaders }
 // BudgetMin leaves the copy three connections: one that is held while an index is built, and two for a resync.
 const BudgetMin = 10
 
-// Budget divides a node's connections among its pools, and has them give way in a [Shortage]. Any goroutine may use it.
+// Budget divides a node's PostgreSQL connections among its pools, and makes the pools give up connections during a [Shortage].
+// Any goroutine may use it.
 type Budget struct {
 	total  int
 	direct atomic.Bool // the latest connection has led to PostgreSQL itself
@@ -57,7 +58,7 @@ func (b *Budget) Quota(purpose Purpose) int {
 	}
 }
 
-// PoolMaxConns returns the parameter pool_max_conns of an address, if that has a valid one.
+// PoolMaxConns returns the parameter pool_max_conns of an address. given is false if the parameter is missing or is not a number.
 func PoolMaxConns(address string) (n int, given bool) {
 	s, _ := readSettings(address) // Parse reports the error
 	n, err := strconv.Atoi(s.get("pool_max_conns"))

@@ -62,7 +62,7 @@ var parameters = map[string]parameter{
 	"keepalives_interval":       {objection: numberUpTo(math.MaxInt16)},
 	"keepalives_count":          {objection: numberUpTo(math.MaxInt8)},
 	"tcp_user_timeout":          {objection: objectToTimeout, forServer: true},
-	"requiressl":                {variable: "PGREQUIRESSL", objection: only("must be 0 or 1: better, write sslmode", "0", "1")},
+	"requiressl":                {variable: "PGREQUIRESSL", objection: only("must be 0 or 1: preferably, use sslmode instead", "0", "1")},
 	"sslnegotiation":            {variable: "PGSSLNEGOTIATION", objection: only("must be postgres or direct", "postgres", "direct")},
 	"sslsni":                    {variable: "PGSSLSNI", objection: only("must be 0 or 1", "0", "1")},
 	"sslcrl":                    {variable: "PGSSLCRL"},
@@ -98,7 +98,7 @@ func (s settings) check() error {
 		switch given := s[name]; {
 		case !ofLibpq && isAboutTLS(name):
 			// The server would refuse it too, but only after a login without the protection that was meant.
-			refusals = append(refusals, s.refuse(name, "is no parameter of libpq: correct its name, or write sslmode"))
+			refusals = append(refusals, s.refuse(name, "is not a libpq parameter: correct its name, or write sslmode"))
 		case p.objection == nil, given.value == "", p.harmless && given.variable != "":
 		case p.objection(given.value) != "":
 			refusals = append(refusals, s.refuse(name, "%s", p.objection(given.value)))

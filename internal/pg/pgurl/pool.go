@@ -82,7 +82,7 @@ func (p *Pool) readSecrets(conn *pgx.ConnConfig) error {
 	return nil
 }
 
-// Config returns the configuration for a connection beside the pool.
+// Config returns the configuration for opening a connection outside the pool.
 func (p *Pool) Config() *pgxpool.Config {
 	config := p.Pool.Config()
 	_ = p.readSecrets(config.ConnConfig) // the pool's own connections report that
@@ -129,8 +129,8 @@ func (p *Pool) Transact(ctx context.Context, kind Tx, do func(pgx.Tx) error) err
 	return p.Recover(pgx.BeginTxFunc(ctx, p, p.options(kind), do))
 }
 
-// Discreet returns the text of an error for readers who need not know the database's address, user and name. The findings have
-// them.
+// Discreet returns the text of an error for readers who need not know the database's address, user and name. The findings include
+// those details.
 func Discreet(err error) string {
 	if errors.As(err, new(*pgconn.ConnectError)) || errors.As(err, new(*net.OpError)) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return "PostgreSQL cannot be reached, so ask again later"

@@ -52,7 +52,7 @@ func (r revocations) read() (lists []*x509.RevocationList, err error) {
 			}
 		}
 		if paths == nil {
-			return nil, fmt.Errorf("%s has no list with a hashed name: run openssl rehash on it", r.dir)
+			return nil, fmt.Errorf("%s has no revocation list with a hashed name: run openssl rehash on that directory", r.dir)
 		}
 	}
 	if r.file != "" {

@@ -36,7 +36,7 @@ const (
 
 // ErrStarved explains [Starved].
 var ErrStarved = errors.New(`PostgreSQL or its pooler has no connection left for the copy, so lists and the feed are refused ` +
-	`until it has one: see "Number of connections" in docs/POSTGRES_SETUP.md`)
+	`until the copy gets a connection: see "Number of connections" in docs/POSTGRES_SETUP.md`)
 
 // Shortage returns what this node's own attempts to connect have shown. A nil Budget has none.
 func (b *Budget) Shortage() Shortage {
@@ -126,7 +126,8 @@ func retryIfTooMany[T any](ctx context.Context, purpose Purpose, acquire func(co
 	}
 }
 
-// Apply has the pools give way to the worst shortage of any node. Call it several times a second.
+// Apply makes the pools give up connections according to worst, the most severe shortage that any node reports. Call it several
+// times a second.
 func (b *Budget) Apply(ctx context.Context, worst Shortage) {
 	b.mu.Lock()
 	pools := b.pools

@@ -9,7 +9,7 @@ import (
 	"headcount/internal/pg/pglayout"
 )
 
-// Mark is a moment in the life of a cluster.
+// Mark is the point in each shard's log that the database must have reached before a resync reads it.
 type Mark struct {
 	Incarnation string
 	HashKey     [16]byte
@@ -41,7 +41,7 @@ type Database interface {
 	NoteResync(ctx context.Context, at Mark) error
 }
 
-// Flaws are how a [Database] is known not to be a whole copy.
+// Flaws counts the known reasons why a [Database] is not a complete copy of the cluster.
 type Flaws struct {
 	Foreign     int64 // suppressions under other hash keys
 	Quarantined int64 // rows

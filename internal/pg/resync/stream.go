@@ -45,8 +45,8 @@ type Shrink struct {
 // lineEvery is far below the time after which clients and proxies give a silent reply up.
 const lineEvery = time.Second
 
-// Start calls run in a goroutine, and returns what it tells as lines of JSON: one at once, one every second, and a
-// last one whose step is [Done] or [Failed]. A slow reader does not hold the run up. Close ends it, and waits for it.
+// Start calls run in a goroutine, and returns the progress that run reports, as lines of JSON: one at once, one every second, and
+// a last one whose step is [Done] or [Failed]. A slow reader does not hold the run up. Close ends it, and waits for it.
 func Start(ctx context.Context, run func(ctx context.Context, tell func(Progress)) error) io.ReadCloser {
 	s := &stream{ended: make(chan struct{}), progress: Progress{Step: Waiting}}
 	ctx, s.cancel = context.WithCancel(ctx)

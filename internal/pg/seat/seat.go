@@ -47,7 +47,8 @@ type Cluster interface {
 	Now() int64
 }
 
-// Claimant claims the seat for a node's cluster, and keeps it. Any goroutine may use it.
+// Claimant takes and renews a node's seat: the row that marks the database as in use by the node's cluster. Any goroutine may use
+// it.
 type Claimant struct {
 	// Cluster is set once, before any use. Without it, there are no seats, and any cluster may use the database.
 	Cluster Cluster
@@ -83,12 +84,12 @@ func (cl *Claimant) Guard() string {
 func (cl *Claimant) Keep(ctx context.Context) {
 	wait.Every(ctx, lookEvery, func() {
 		if _, err := cl.look(ctx); err != nil {
-			cl.logger.Debug("this node's seat in PostgreSQL is not renewed", "err", err) // the copy and the findings say why
+			cl.logger.Debug("this node could not renew its claim on the PostgreSQL database", "err", err) // the copy and the findings say why
 		}
 	})
 }
 
-// Findings says that the cluster is kept out, if it is. known is false while that is not decided.
+// Findings returns a finding if another cluster owns the database. known is false while the ownership is not decided.
 func (cl *Claimant) Findings() (found []finding.Finding, known bool) {
 	if f := cl.keptOut.Load(); f != nil {
 		found = append(found, *f)

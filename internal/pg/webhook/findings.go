@@ -46,8 +46,8 @@ func (s *Set) Findings() []finding.Finding {
 	return found
 }
 
-// WatchLag compares the positions with the feed until ctx ends. Every node does, so that it is also noticed when
-// nobody sends, as under a leader whose file lacks the webhook.
+// WatchLag compares the webhooks' positions with the end of the feed until ctx ends. Every node runs it, so that lag is noticed
+// even if no node sends, as when the leader's cluster.yml lacks the webhook.
 func (s *Set) WatchLag(ctx context.Context) {
 	wait.Every(ctx, lagEvery, func() {
 		for _, hook := range s.released() {

@@ -49,7 +49,7 @@ func (s *sender) post(ctx context.Context, body []byte) error {
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, s.hook.URL, bytes.NewReader(body))
 	if err != nil {
-		return errors.New("its URL is invalid")
+		return errors.New("the webhook's URL is invalid")
 	}
 	request.Header = s.header(body)
 	if user := request.URL.User; user != nil {
@@ -126,7 +126,7 @@ func (r *refusal) Error() string {
 	case r.status == http.StatusRequestEntityTooLarge:
 		text += ", so batches are halved"
 	case r.retryAfter > 0:
-		text += fmt.Sprint(", and gets a pause of ", r.retryAfter.Round(time.Second))
+		text += fmt.Sprint(", so the next attempt waits for ", r.retryAfter.Round(time.Second))
 	}
 	return text
 }

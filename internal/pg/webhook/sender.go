@@ -174,7 +174,7 @@ func (s *sender) resize(took time.Duration, err error) {
 func (s *sender) sendReset(ctx context.Context, from string, cause error) error {
 	if s.reset.body == nil || s.reset.from != from {
 		if from != feed.Anew { // then an operator has asked for it
-			s.logger.Error("a webhook has lost changes, and is sent a reset", "webhook", s.hook.Name, "err", cause)
+			s.logger.Error("a webhook has lost changes, so its receiver is sent a reset message", "webhook", s.hook.Name, "err", cause)
 			s.lost.set(s.hook.Name, time.Now(), "has missed changes that the feed no longer has")
 			wait.Pause(ctx, recordWithin)
 		}

@@ -20,7 +20,7 @@ import (
 	"headcount/internal/wait"
 )
 
-// Feed is a [feed.Feed].
+// Feed is the part of [feed.Feed] that webhooks use.
 type Feed interface {
 	Facts() feed.Facts
 	Read(ctx context.Context, q feed.Query) (feed.Page, error)
@@ -40,7 +40,7 @@ type Set struct {
 	behind, lost   troubles
 }
 
-// New returns a set that follows what hooks returns.
+// New returns a Set that calls hooks to learn which webhooks are currently configured.
 func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.MaxResponseHeaderBytes = replyBytesMax

@@ -111,7 +111,8 @@ func (b Batch) Changes() (all []Change) {
 	return all
 }
 
-// GiveUp leaves out some changes of whole segments, which then count as begun and never completed.
+// GiveUp returns the batch without the changes of whole segments for which the function which returns true. Those changes count
+// as begun and never completed.
 func (b Batch) GiveUp(which func(entry uint64, r fsm.Record) bool) Batch {
 	begun := make(map[uint64][]Change)
 	kept := b.Filter(func(entry uint64, r fsm.Record, _ []fsm.Record) bool {
@@ -127,7 +128,7 @@ func (b Batch) GiveUp(which func(entry uint64, r fsm.Record) bool) Batch {
 	return kept
 }
 
-// Cut returns the entries up to an index, and the others.
+// Cut splits the batch into the entries up to and including index, and the remaining entries.
 func (b Batch) Cut(index uint64) (first, rest Batch) {
 	entries, records := 0, 0
 	for ; entries < len(b.Entries) && b.Entries[entries].Index <= index; entries++ {

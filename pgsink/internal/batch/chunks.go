@@ -8,7 +8,7 @@ import (
 	"headcount/internal/draft"
 )
 
-// Chunk is what a flush appends to the table of package drafts: puts, or the IDs of users who have left.
+// Chunk is what a flush appends to the table headcount_drafts: puts, or the IDs of users who were removed.
 type Chunk struct {
 	Title string // "": all drafts
 	Rows  Rows

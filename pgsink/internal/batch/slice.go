@@ -118,7 +118,7 @@ func (b Batch) endOfFirst(n int) uint64 {
 	return b.Index()
 }
 
-// Partition separates the rows with some keys from the others. Both results have nothing but rows.
+// Partition separates the rows whose keys are in keys from the other rows. Both results have nothing but rows.
 func (f Effect) Partition(keys map[Key]bool) (matching, others Effect) {
 	if len(keys) == 0 {
 		return Effect{}, Effect{Erases: f.Erases, Deletes: f.Deletes, Puts: f.Puts}

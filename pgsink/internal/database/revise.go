@@ -19,8 +19,8 @@ const revisePieceRows = 5_000 // are changed by one transaction, unless that is 
 // Reviser changes the rows at some TIDs of the table users, if they still meet its condition: see [SQLAtTIDs].
 type Reviser func(ctx context.Context, tx pgx.Tx, tids []string) error
 
-// SQLAtTIDs selects the rows at the TIDs $1 that meet a condition. Another row may have taken a TID, and another
-// partition has the same TIDs. Rows that a flush has locked are left out, so the two never wait for each other in turn.
+// SQLAtTIDs selects the rows at the TIDs $1 that meet a condition. Another row may have taken a TID, and another partition has
+// the same TIDs. Rows that a flush has locked are left out, so the statement cannot deadlock with a flush.
 func SQLAtTIDs(condition string) string {
 	return fmt.Sprintf(`%[1]s AND ctid = ANY (ARRAY(
     SELECT ctid FROM users WHERE ctid = ANY ($1::text[]::tid[]) AND %[1]s FOR NO KEY UPDATE SKIP LOCKED))`, condition)

@@ -68,7 +68,7 @@ func Explain(err error) error {
 	case said.Code == "42P05" || said.Code == "26000": // a prepared statement is there, or is not
 		return fmt.Errorf("%w: behind a pooler such as PgBouncer, add default_query_exec_mode=exec to the URL", err)
 	case strings.HasPrefix(said.Message, "unsupported startup parameter"):
-		return fmt.Errorf("%w: behind a pooler such as PgBouncer, take that setting out of the URL and make it for the role", err)
+		return fmt.Errorf("%w: behind a pooler such as PgBouncer, take that setting out of the URL and set it on the database role", err)
 	}
 	return err
 }

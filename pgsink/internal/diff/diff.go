@@ -113,7 +113,7 @@ func (d *Diff) merge(ctx context.Context) error {
 	return err
 }
 
-// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each is sorted by ID.
+// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each piece is sorted by ID.
 func (d *Diff) Take(piecesMax, rowsMax int) ([][]Member, error) {
 	pieces := make([][]Member, min(piecesMax, (d.Left+rowsMax-1)/rowsMax))
 	for i := range min(len(pieces)*rowsMax, d.Left) {

@@ -19,7 +19,7 @@ type Fork struct {
 	Index       uint64
 }
 
-// Heir is a stream with its ancestors.
+// Heir identifies one shard of a cluster, with the earlier clusters from which that cluster was restored or recovered.
 type Heir struct {
 	DB          database.DB
 	Incarnation string

@@ -27,7 +27,7 @@ func (h Heir) NoteRepeats(repeats outbox.Repeats) database.Statement {
 // ReadRepeats returns the stream's stored repeats, or the zero value if none are stored.
 func (h Heir) ReadRepeats(ctx context.Context) (repeats outbox.Repeats, _ error) {
 	if err := h.DB.Get(ctx, database.SQL(sqlRepeats, h.Incarnation, int32(h.Shard)), &repeats.Number, &repeats.After); err != nil {
-		return repeats, fmt.Errorf("read which replacements PostgreSQL may have had: %w", err)
+		return repeats, fmt.Errorf("read which segment replacements PostgreSQL may have applied already: %w", err)
 	}
 	return repeats, nil
 }

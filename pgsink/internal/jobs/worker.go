@@ -215,14 +215,14 @@ func (w *worker) writeDifferences(ctx context.Context, number uint64, title, oth
 	check := func(ctx context.Context, tx pgx.Tx) error { return w.o.Writer.Cursor.Includes(ctx, tx, since) }
 	d, err := w.o.Comparer.Compare(ctx, diff.Segments{Old: title, New: other, HasDrafts: w.o.Writer.HasDrafts()}, diff.Shard{Owns: w.owns, Check: check})
 	if err != nil {
-		return fmt.Errorf("list its members: %w", err)
+		return fmt.Errorf("list the segment's members: %w", err)
 	}
 	defer d.Close()
 	for size := min(pieceRowsMin*w.o.Writer.Connections(), pieceRowsMax); d.Left > 0; {
 		w.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
 		pieces, err := d.Take(writer.Stripes, min(w.o.Writer.RowsMax(), size))
 		if err != nil {
-			return fmt.Errorf("read the list of its members: %w", err)
+			return fmt.Errorf("read the list of the segment's members: %w", err)
 		}
 		var slowest time.Duration
 		for _, piece := range pieces {

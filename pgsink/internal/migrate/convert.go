@@ -289,7 +289,7 @@ func (s *Schema) KeepConverted(ctx context.Context, interval time.Duration) {
 			})
 			if err != nil && ctx.Err() == nil {
 				attempts.Failed()
-				s.logger.Warn("the table users could not be converted, and the copy goes on; trying again later", "error", database.Explain(err))
+				s.logger.Warn("the table users could not be converted, but copying continues; trying again later", "error", database.Explain(err))
 				s.converting.Store(new("a node has failed at " + database.Explain(err).Error()))
 			}
 		}

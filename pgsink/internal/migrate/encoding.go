@@ -56,7 +56,7 @@ func (s *Schema) checkEncoding(ctx context.Context) error {
 		return nil
 	}
 	if server != "UTF8" {
-		s.logger.Warn("the database's encoding is not UTF8: names it cannot store will go to the quarantine", "server_encoding", server)
+		s.logger.Warn("the database's encoding is not UTF8: writes with names that the encoding cannot store will go to the table quarantine", "server_encoding", server)
 	}
 	if client == "SQL_ASCII" { // it converts nothing
 		client = server

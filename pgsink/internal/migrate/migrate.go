@@ -18,7 +18,7 @@ import (
 const versionMax = 30 * time.Second
 
 // ErrNewer means that a newer release has migrated the database to a schema that this program does not know.
-var ErrNewer = errors.New("the database's schema is newer than this program: update the program, or migrate down with the newer one")
+var ErrNewer = errors.New("the database's schema is newer than this program: update the program, or migrate down with the newer program")
 
 // migrationLock is the key of the advisory lock, "headcnt" in ASCII: of nodes that start
 // together one migrates, the others wait and find it done.
@@ -63,8 +63,8 @@ func Down(ctx context.Context, config *pgx.ConnConfig, steps int) error {
 	})
 }
 
-// Apply migrates a database that was found at version at up to version to. A database at a later version stays as it is, and
-// the error matches [ErrNewer] if this program does not know that version.
+// Apply migrates the database up to the schema version to. at is the version that the caller has found. A database at a later
+// version stays as it is, and the error matches [ErrNewer] if this program does not know that version.
 func (s *Schema) Apply(ctx context.Context, at, to int) error {
 	if to <= at && at <= Newest {
 		return nil
@@ -82,7 +82,7 @@ func (s *Schema) Apply(ctx context.Context, at, to int) error {
 			return step(ctx, tx, m.up, `INSERT INTO headcount_schema (version, name) VALUES ($1, $2)`, m.version, m.name)
 		})
 		if database.IsDuplicateTable(err) {
-			err = fmt.Errorf("%w: it is not Headcount's: give Headcount a database of its own, or rename that table", err)
+			err = fmt.Errorf("%w: the existing table is not Headcount's: give Headcount a database of its own, or rename that table", err)
 		}
 		if err != nil {
 			return false, fmt.Errorf("migrate up to version %d (%s): %w", m.version, m.name, err)

@@ -84,7 +84,7 @@ func (s *Schema) closePrivileges(ctx context.Context, asNode bool, report func(s
 		return true, nil
 	})
 	if err != nil {
-		return fmt.Errorf("take away privileges that only nodes need: %w", err)
+		return fmt.Errorf("revoke privileges that only nodes need: %w", err)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func New(db database.DB, logger *slog.Logger, pause time.Duration) *Schema {
 // HasExpiresBy reports whether the table users was last seen with that column.
 func (s *Schema) HasExpiresBy() bool { return s.expiresBy.Load() }
 
-// Has reports whether the database was last seen with a version or a later one.
+// Has reports whether the database's schema was last seen at the given version or a later one.
 func (s *Schema) Has(version int) bool { return s.version.Load() >= int64(version) }
 
 // Forget discards the known version. Call it when the database may have been set back or replaced.
@@ -81,7 +81,7 @@ func (s *Schema) Prepare(ctx context.Context) error {
 
 var errOlderDump = errors.New("an older dump was loaded, so migrations must be repeated (if this lasts, run headcount migrate up as the tables' owner)")
 
-// Ensure migrates to a version that is needed, unless the database is known to have it.
+// Ensure migrates the database to the needed schema version, unless the database is known to have that version.
 func (s *Schema) Ensure(ctx context.Context, needed int) error {
 	if s.Has(needed) {
 		return nil

@@ -32,9 +32,9 @@ var (
 	ErrTrimmed = errors.New("the outbox was trimmed past the cursor")
 )
 
-// Repeats are the replacements that PostgreSQL may have had from a log that is lost. Their new list would be used up then, and
-// a second time would empty the segment. So they are left out. PostgreSQL may also lack them, so their segments count as
-// incomplete.
+// Repeats identifies the segment replacements that PostgreSQL may have applied already, from a log that has been lost. The first
+// application uses up the new list, so a second would empty the segment. These replacements are therefore skipped. PostgreSQL may
+// also lack them, so their segments count as incomplete.
 type Repeats struct {
 	After  uint64 // the replacements are in entries after this index
 	Number uint64 // the highest number that they can have; 0: there are no repeats
@@ -96,7 +96,7 @@ func (r *Reader) next(ctx context.Context, after uint64, rowsMax int, timeout ti
 	case err != nil:
 		return none, fmt.Errorf("%w: %w", Err, err)
 	case b.Index <= after || b.Index > math.MaxInt64:
-		return none, fmt.Errorf("%w: asked for entries after %d, got some up to %d", Err, after, b.Index)
+		return none, fmt.Errorf("%w: asked for entries after index %d, but got a batch that ends at index %d", Err, after, b.Index)
 	case r.Outbox.Dropped() > after: // entries may leave at any time, so this is read after the batch
 		return none, ErrTrimmed
 	}

@@ -44,14 +44,14 @@ func ReadLosses(ctx context.Context, db database.DB) (has pglayout.Copy, q Quara
 		return err
 	})
 	if err != nil {
-		return has, q, fmt.Errorf("read the gaps: %w", err)
+		return has, q, fmt.Errorf("read the recorded gaps in the copy: %w", err)
 	}
 	err = db.Transact(ctx, brief, func(tx pgx.Tx) error {
 		// Not prepared, because a plan from when the table was small would sort all of it.
 		return tx.QueryRow(ctx, sqlSumQuarantine, pgx.QueryExecModeExec, quarantineCountMax).Scan(&q.Rows, &q.Erasures, &q.Deletions, &q.Latest, &q.More)
 	})
 	if err != nil {
-		return has, q, fmt.Errorf("count the quarantine: %w", err)
+		return has, q, fmt.Errorf("count the rows of the table quarantine: %w", err)
 	}
 	return has, q, nil
 }

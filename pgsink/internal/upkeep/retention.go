@@ -52,7 +52,7 @@ func (cl *Cleaner) retain(ctx context.Context) error {
 			return err
 		})
 		if stay.rows > 0 {
-			cl.Logger.Warn("PostgreSQL refuses to delete rows that expired long ago: they stay", "rows", stay.rows, "sqlstate", stay.state)
+			cl.Logger.Warn("PostgreSQL refuses to delete rows that expired long ago, so those rows stay in the table", "rows", stay.rows, "sqlstate", stay.state)
 		}
 		if deleted > 0 {
 			cl.Logger.Info("deleted rows that expired long ago", "rows", deleted, "retention", cl.Retention)

@@ -50,7 +50,7 @@ func (cl *Cleaner) Run(ctx context.Context) {
 	scrub := func(ctx context.Context) error { return drafts.Scrub(ctx, cl.DB, cl.Now()) }
 	chores := []chore{
 		{"removing erased users from headcount_drafts", scrubEvery, scrubEvery, scrub},
-		{"deleting suppressions that are over", min(time.Minute, cl.Every), cl.Every, cl.expireSuppressions},
+		{"deleting suppressions that have expired", min(time.Minute, cl.Every), cl.Every, cl.expireSuppressions},
 	}
 	if cl.Retention > 0 {
 		chores = append(chores, chore{"deleting rows that expired long ago", 0, cl.Every, cl.retain})

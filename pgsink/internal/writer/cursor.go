@@ -18,7 +18,7 @@ import (
 
 // ErrFenced says that the database is not as this leader has left it: another leader has flushed, PostgreSQL was set back, or
 // the feed is not as it was read. Nothing of the transaction took effect.
-var ErrFenced = errors.New("another leader moved the cursor, or the feed of changes has moved on")
+var ErrFenced = errors.New("the shard's copy position or the feed's state in PostgreSQL has changed since this leader read it")
 
 // stateFenced is what headcount_advance raises.
 const stateFenced = "ZHC01"
@@ -31,10 +31,10 @@ type Position struct {
 	written time.Time // by the transaction that has brought the database there
 }
 
-// After returns the position that has all entries up to an index.
+// After returns the position of a database that has all entries up to index.
 func After(index uint64) Position { return With(pglayout.Aside{Through: index}) }
 
-// With returns the position that goes with some jobs.
+// With returns the position of a database in which the jobs of a are set aside.
 func With(a pglayout.Aside) Position { return Position{At: a.Cursor(), Aside: a} }
 
 // Cursor owns a shard's row of headcount_cursor, and fences every transaction of its copy. A transaction that writes succeeds
@@ -54,7 +54,7 @@ type Cursor struct {
 	lostUntil uint64 // the database may have had the entries up to it before: see setback.go
 }
 
-// Position returns what the last transaction has left.
+// Position returns the position that the last transaction has stored.
 func (c *Cursor) Position() Position { return *c.position.Load() }
 
 const (
@@ -101,7 +101,7 @@ func (p Position) isBefore(other Position) bool {
 	return cmp.Or(cmp.Compare(p.Aside.Through, other.Aside.Through), p.written.Compare(other.written)) < 0
 }
 
-// Peek returns how far any shard is, without locking its cursor.
+// Peek returns how far the given shard has been copied, without locking that shard's cursor.
 func (c *Cursor) Peek(ctx context.Context, shard uint32) (pglayout.Aside, error) {
 	const sql = `SELECT coalesce(max(index), 0), max(` + pglayout.SQLAside + `) FROM headcount_cursor AS c WHERE incarnation = $1 AND shard = $2`
 	var at pglayout.Cursor
@@ -155,7 +155,7 @@ func (c *Cursor) require(ctx context.Context, tx Querier, holds func(found Posit
 	return err
 }
 
-// Equal reports whether one transaction has left both positions.
+// Equal reports whether both positions were stored by the same transaction.
 func (p Position) Equal(other Position) bool {
 	return p.At == other.At && p.written.Equal(other.written)
 }

@@ -36,10 +36,10 @@ func (w *Writer) NewErasures() *Erasures {
 	return &Erasures{hashKey: w.shard.HashKey, last: make(map[fsm.UserHash]uint64)}
 }
 
-// Len counts the users.
+// Len returns the number of erased users in the set.
 func (e *Erasures) Len() int { return len(e.last) }
 
-// Of returns the last entry that erases a user, or 0.
+// Of returns the index of the last entry that erases the user with this ID, or 0.
 func (e *Erasures) Of(id []byte) uint64 {
 	if len(e.last) == 0 {
 		return 0
@@ -69,7 +69,7 @@ func (w *Writer) lateKeys(f *Flush) map[batch.Key]bool {
 	return late
 }
 
-// Note is some erasures as the database stores them.
+// Note holds erasures in the form in which the database stores them.
 type Note struct {
 	For []uint32 // the shards, from the highest down, which is the order of the locks
 

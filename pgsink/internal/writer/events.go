@@ -24,7 +24,7 @@ func (w *Writer) readWatches(ctx context.Context) error {
 	err := w.node.DB.Brief(ctx, pgurl.Tx{Snapshot: true}, read)
 	if err == nil && w.node.Feed.Lacks(w.Watches()) {
 		if err := w.node.Feed.Align(ctx); err != nil {
-			return fmt.Errorf("give PostgreSQL a watch that it lacks (if this lasts, run headcount migrate up as the tables' owner, or headcount unwatch): %w", err)
+			return fmt.Errorf("register a newly watched segment in PostgreSQL (if this lasts, run headcount migrate up as the tables' owner, or headcount unwatch): %w", err)
 		}
 		err = w.node.DB.Brief(ctx, pgurl.Tx{Snapshot: true}, read)
 	}

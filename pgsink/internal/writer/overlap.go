@@ -178,7 +178,7 @@ func (w *Writer) keepSerial(ctx context.Context, reason error) {
 
 // errNoTurn ends a deadlock that PostgreSQL cannot see, because one of the two waits in this process. A slow flush that makes
 // progress does not count as a deadlock.
-var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger of a later one has locked")
+var errNoTurn = errors.New("an earlier flush makes no progress: it may be waiting for a row that a trigger has locked in a later flush")
 
 func (t *transaction) awaitTurn(ctx context.Context, turn <-chan struct{}) error {
 	const looks = 10

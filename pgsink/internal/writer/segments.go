@@ -102,7 +102,7 @@ func (w *Writer) TakesLargeLists(ctx context.Context) bool {
 		}
 		if !w.HasDrafts() && ctx.Err() == nil {
 			w.node.migrations.Failed()
-			w.shard.Logger.Warn("large lists hold up other writes: the database needs migration 9, the encoding UTF8, "+
+			w.shard.Logger.Warn("emptying or replacing a large segment delays the copy of other writes: to avoid that, the database needs migration 9, the encoding UTF8, "+
 				"and privileges on headcount_drafts; see docs/POSTGRES_SETUP.md", "err", database.Explain(err))
 		}
 	}

@@ -78,7 +78,7 @@ func (t *transaction) commit(ctx context.Context, f Flush, addRows func(context.
 	}
 	t.committed()
 	if len(t.refused) > 0 {
-		t.w.shard.Logger.Warn("PostgreSQL refuses rows: they are in the table quarantine", "rows", len(t.refused), "sqlstate", t.refused[0].reason.Code)
+		t.w.shard.Logger.Warn("PostgreSQL refuses rows, so those rows were put in the table quarantine", "rows", len(t.refused), "sqlstate", t.refused[0].reason.Code)
 	}
 	t.w.shard.Committed(f, len(t.refused), time.Since(t.began))
 	return nil

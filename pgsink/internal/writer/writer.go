@@ -202,8 +202,8 @@ func (w *Writer) resize(took time.Duration, err error) {
 	w.rowsMax.Store(int64(max(rows, 1)))
 }
 
-// Plan folds a batch without changes of whole segments, for which the outbox was asked for rowsMax rows. It does no I/O,
-// and may run beside a flush.
+// Plan folds a batch into slices, one for each connection that will write it. The batch must not change whole segments. rowsMax
+// is the number of rows that the outbox was asked for. It does no I/O, and may run beside a flush.
 func (w *Writer) Plan(b batch.Batch, rowsMax int) []batch.Slice {
 	connections := w.Connections()
 	if max(len(b.Records), b.OutboxRows()) < rowsMax/2 || b.FillsDraft() { // one connection keeps up

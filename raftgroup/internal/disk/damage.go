@@ -16,7 +16,7 @@ type Damage struct {
 }
 
 // Error implements error.
-func (d *Damage) Error() string { return "it is damaged: " + d.What }
+func (d *Damage) Error() string { return "the stored data is damaged: " + d.What }
 
 // Damagef returns a [*Damage].
 func Damagef(format string, args ...any) error {

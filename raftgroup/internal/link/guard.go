@@ -2,7 +2,8 @@ package link
 
 import "github.com/hashicorp/raft"
 
-// Guard keeps from Raft the requests of nodes that have forgotten entries, which Raft assumes never happens.
+// Guard keeps Raft from seeing the requests of nodes that have lost log entries, because Raft assumes that no node ever loses
+// entries.
 type Guard interface {
 	// CheckLeader is shown what a leader says of its log. Raft does not get a request for which it returns an error.
 	CheckLeader(*raft.AppendEntriesRequest) error

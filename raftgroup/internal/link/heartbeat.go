@@ -23,7 +23,7 @@ func (t *Transport) SetHeartbeatHandler(func(raft.RPC)) {
 
 func (t *Transport) answerHeartbeat(rpc raft.RPC) {
 	if t.raft.Load() == nil {
-		rpc.Respond(nil, errors.New("this node is only starting"))
+		rpc.Respond(nil, errors.New("this node is still starting"))
 		return
 	}
 	heartbeat := rpc.Command.(*raft.AppendEntriesRequest)

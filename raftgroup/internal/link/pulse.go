@@ -45,7 +45,7 @@ const (
 
 var (
 	errNotOpen   = errors.New("the group is not open on that node")
-	errMalformed = errors.New("a malformed message of Raft")
+	errMalformed = errors.New("a Raft message is malformed")
 )
 
 // PulseEvery returns the time between pulses: Raft's longest pause between heartbeats, and some time for

@@ -113,7 +113,7 @@ func (t *Transport) verify(command any) error {
 	}
 	for _, l := range request.Entries {
 		if err := t.options.Verify(l); err != nil {
-			return fmt.Errorf("on its way here it was damaged: %w", err)
+			return fmt.Errorf("a log entry was damaged on its way to this node: %w", err)
 		}
 	}
 	return nil

@@ -49,7 +49,7 @@ const (
 	bidPauseMax = 50 * time.Millisecond
 )
 
-var errNoBid = errors.New("this replica has not seen its leader end")
+var errNoBid = errors.New("this replica has not seen its leader's process end")
 
 func (b *bid) beats(other *bid) bool {
 	return cmp.Or(cmp.Compare(b.lastTerm, other.lastTerm), cmp.Compare(b.lastIndex, other.lastIndex), cmp.Compare(other.voter, b.voter)) > 0

@@ -36,8 +36,8 @@ const transferQueryTerm = 0
 
 var errNoTransfer = errors.New("the leadership is not being transferred to this replica")
 
-// TransferLeadership makes one of some voters the leader in this node's place. The new leader has
-// catchUp to confirm the log as it is now.
+// TransferLeadership hands this node's leadership to the first of the voters in to that confirms the log as it is now. It fails
+// if none does so within catchUp.
 func (t *Transport) TransferLeadership(ctx context.Context, to []string, catchUp time.Duration) error {
 	r := t.raft.Load()
 	if r.State() != raft.Leader {
@@ -61,9 +61,9 @@ func (t *Transport) TransferLeadership(ctx context.Context, to []string, catchUp
 	case id := <-x.ready:
 		return await(ctx, r.LeadershipTransferToServer(id, raft.ServerAddress(id)).Error)
 	case <-time.After(catchUp):
-		return fmt.Errorf("none of %v has caught up within %v", targets, catchUp)
+		return fmt.Errorf("none of the voters %v has caught up with the leader's log within %v", targets, catchUp)
 	case <-ctx.Done():
-		return fmt.Errorf("waiting for one of %v to catch up: %w", targets, context.Cause(ctx))
+		return fmt.Errorf("waiting for one of the voters %v to catch up: %w", targets, context.Cause(ctx))
 	}
 }
 

@@ -65,7 +65,7 @@ const (
 func (r *boltReader) read() error {
 	meta := r.meta()
 	if meta == nil {
-		return errors.New("it has no intact meta page")
+		return errors.New("the file has no intact meta page")
 	}
 	root, freelist := binary.LittleEndian.Uint64(meta[16:]), binary.LittleEndian.Uint64(meta[32:])
 	r.pages = binary.LittleEndian.Uint64(meta[40:])
@@ -103,13 +103,13 @@ func (r *boltReader) meta() (newest []byte) {
 // bucket reads one bucket. A small bucket is stored inline, in its parent's page.
 func (r *boltReader) bucket(flags uint32, name string, value []byte) error {
 	if flags != 1 || len(value) < 16 {
-		return fmt.Errorf("%q is no bucket", name)
+		return fmt.Errorf("%q is not a bucket", name)
 	}
 	values := make(map[string][]byte)
 	r.values[name] = values
 	visit := func(flags uint32, key, value []byte) error {
 		if flags != 0 {
-			return fmt.Errorf("in bucket %q is another one", name)
+			return fmt.Errorf("bucket %q contains a nested bucket", name)
 		}
 		if name != boltLogBucket {
 			values[string(key)] = bytes.Clone(value)
@@ -184,7 +184,7 @@ func (r *boltReader) elements(page, from []byte, visit boltVisitor) (last []byte
 			return nil, err
 		}
 		if order := bytes.Compare(key, last); order < 0 || order == 0 && i > 0 {
-			return nil, errors.New("its keys are out of order")
+			return nil, errors.New("the file's keys are out of order")
 		}
 		if kind == boltBranch {
 			last, err = r.subtree(binary.LittleEndian.Uint64(element[8:]), key, visit)
@@ -223,7 +223,7 @@ func (r *boltReader) free(id uint64) error {
 		count, ids = binary.LittleEndian.Uint64(ids), ids[8:]
 	}
 	if binary.LittleEndian.Uint16(page[8:]) != boltFreelist || count > uint64(len(ids)/8) {
-		return errors.New("its list of free pages is damaged")
+		return errors.New("the file's list of free pages is damaged")
 	}
 	for i := range count {
 		id := binary.LittleEndian.Uint64(ids[8*i:])

@@ -108,7 +108,7 @@ func (s *Store) switchBolt(next *raftboltdb.BoltStore, path string, deletions in
 	b.boltLog.mu.Lock()
 	defer b.boltLog.mu.Unlock()
 	if b.deletions != deletions {
-		return next, errors.New("the log was cut meanwhile")
+		return next, errors.New("the log was truncated meanwhile")
 	}
 	copied, err := next.LastIndex()
 	if err != nil {

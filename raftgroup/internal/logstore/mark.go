@@ -105,7 +105,7 @@ func (m *mark) write(index uint64) error {
 	return errors.Join(writeNumbers(m.control, confirmedAt, index), writeNumbers(m.witness, confirmedAt, index))
 }
 
-// Confirm notes that a snapshot has the entries up to an index. Call it before anybody is told so.
+// Confirm notes that a snapshot has the entries up to an index. Call it before confirming those entries to another node.
 func (s *Store) Confirm(index uint64) { s.mustMark(s.control.mark.raise(index)) }
 
 // Commit notes that an entry is committed, and that the log or a snapshot has it.
@@ -129,6 +129,6 @@ func (s *Store) Committed() Position {
 
 func (s *Store) mustMark(err error) {
 	if err != nil {
-		s.fatal(errors.Join(errors.New("noting what the replica has confirmed"), err))
+		s.fatal(errors.Join(errors.New("recording which log entries the replica has confirmed"), err))
 	}
 }

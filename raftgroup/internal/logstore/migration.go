@@ -44,7 +44,7 @@ var logPlaceKey = []byte("HeadcountLogStore")
 func openLog(o Options, stable *stableStore) (*walLog, error) {
 	kind := o.Kind
 	if kind != Bolt && kind != WAL {
-		return nil, fmt.Errorf("there is no kind of store %q", kind)
+		return nil, fmt.Errorf("unknown kind of log store %q", kind)
 	}
 	place, err := logPlace(stable)
 	if err != nil {
@@ -76,7 +76,7 @@ func logPlace(stable *stableStore) (Kind, error) {
 	case errors.Is(err, raftboltdb.ErrKeyNotFound):
 		return Bolt, nil
 	case err != nil:
-		return "", fmt.Errorf("reading where the log is: %w", err)
+		return "", fmt.Errorf("reading which kind of store holds the log: %w", err)
 	case string(place) == string(Bolt), string(place) == string(WAL):
 		return Kind(place), nil
 	default:

@@ -9,8 +9,8 @@ import (
 // Deleting entries leaves their bytes in the files: in a segment that has later entries too, in the free pages of
 // log.db, and in the journal. To be rid of them, delete the log up to [Store.FileEnd], and then call [Store.Scrub].
 
-// FileEnd returns up to where the log must be deleted so that the entries up to an index can leave its files, or 0 if
-// that was done. The result may grow until the next append has returned.
+// FileEnd returns the index up to which the log must be deleted so that its files no longer hold any entry up to index. It
+// returns 0 if those entries are gone already. The result may grow until the next append has returned.
 func (s *Store) FileEnd(index uint64) (uint64, error) {
 	first, last, err := bounds(s)
 	switch {

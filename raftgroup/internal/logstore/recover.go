@@ -34,7 +34,7 @@ func (s *Store) check(covered, reached uint64) error {
 		}
 	}
 	if last > covered && first > covered+1 {
-		return disk.Damagef("%s: the log begins with entry %d, and the newest snapshot that is intact ends with %d", s.dir, first, covered)
+		return disk.Damagef("%s: entries are missing: the log begins with entry %d, but the newest intact snapshot ends with entry %d", s.dir, first, covered)
 	}
 	if reached = max(reached, s.control.mark.index()); max(last, covered) < reached {
 		return disk.Damagef("%s: entries are missing: the log and the snapshots end at entry %d, but this node had previously reached entry %d", s.dir, max(last, covered), reached)

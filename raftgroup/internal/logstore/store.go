@@ -163,14 +163,14 @@ func readEntry(log raft.LogStore, index uint64, l *raft.Log, checksumsFrom uint6
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true)) // bbolt reads from mapped memory
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("it is unreadable: %v", r)
+			err = fmt.Errorf("the entry is unreadable: %v", r)
 		}
 	}()
 	if err := log.GetLog(index, l); err != nil {
 		return err
 	}
 	if l.Index != index {
-		return fmt.Errorf("there is entry %d", l.Index)
+		return fmt.Errorf("the log has entry %d in its place", l.Index)
 	}
 	return verify(l, checksumsFrom != 0 && index >= checksumsFrom)
 }

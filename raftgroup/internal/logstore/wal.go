@@ -36,7 +36,7 @@ type firstFailure struct{ err atomic.Pointer[error] }
 // note records err if it is the first failure, and returns err.
 func (f *firstFailure) note(err error) error {
 	if err != nil {
-		f.err.CompareAndSwap(nil, new(fmt.Errorf("changing the segments: %w", err)))
+		f.err.CompareAndSwap(nil, new(fmt.Errorf("changing the log's segment files: %w", err)))
 	}
 	return err
 }

@@ -76,7 +76,7 @@ func (s *snapshotSink) checkRoom() error {
 		return nil
 	}
 	if space, known := resource.Disk(s.store.dir); known && space.Free < s.store.KeptFree() {
-		return fmt.Errorf("the last %d MiB of the disk are kept for the logs: %w", s.store.KeptFree()>>20, syscall.ENOSPC)
+		return fmt.Errorf("the last %d MiB of the disk are kept for the Raft logs: %w", s.store.KeptFree()>>20, syscall.ENOSPC)
 	}
 	return nil
 }

@@ -120,7 +120,8 @@ func (s *Store) RetireBefore(index uint64) error {
 	return s.retireBefore(index)
 }
 
-// RetireOlder retires the snapshot before the last, unless the last is damaged. Whoever reads it may go on.
+// RetireOlder retires the snapshot before the last, unless the last is damaged. Open readers of the retired snapshot can
+// continue.
 func (s *Store) RetireOlder() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
