@@ -29,7 +29,7 @@ func TestCertificatesAreWarnedOfOnlyAfterTheirRenewalIsDue(t *testing.T) {
 		{365 * day, 1095 * time.Hour, true},
 		{3650 * day, 180 * day, true},
 	} {
-		inUse := []certificate{{&x509.Certificate{NotBefore: end.Add(-c.lifetime), NotAfter: end}, "its certificate", c.authority}}
+		inUse := []certificate{{&x509.Certificate{NotBefore: end.Add(-c.lifetime), NotAfter: end}, "the node's certificate", c.authority}}
 		for left, want := range map[time.Duration]string{
 			c.lifetime/3 - time.Hour: "", // cert-manager renews by default, and may need a second try
 			c.notice + time.Second:   "",

@@ -10,7 +10,21 @@ import (
 	"testing"
 
 	"headcount/config"
+	"headcount/internal/testenv"
 )
+
+// freeDevPort returns a value for dev's --port, from a range that no other package's tests and no `make run` use.
+func freeDevPort(t *testing.T) int {
+	t.Helper()
+	const block = devPostgresPort + 1
+	for first := 11_200; first < 11_600; first += block {
+		if testenv.PortsFree(first, block) {
+			return first
+		}
+	}
+	t.Fatal("no ports are free for dev")
+	return 0
+}
 
 func TestEveryCommandRefusesAParameterByName(t *testing.T) {
 	var addresses []any
@@ -34,8 +48,9 @@ func TestEveryCommandRefusesAParameterByName(t *testing.T) {
 	t.Setenv(config.PostgresURLEnv, fmt.Sprintf("postgres://headcount:geheim@%s/d?gssencmode=require", addresses[0]))
 	t.Setenv(urlVariable, fmt.Sprint("http://", addresses[0]))
 	node := " --config " + file + " --node n1"
+	dev := fmt.Sprintf("dev --data %s --port %d", filepath.Join(dir, "dev"), freeDevPort(t))
 	for _, args := range []string{
-		"serve --check --config " + file, "serve --check" + node, "serve" + node, "restore --from postgres" + node, "dev --data " + filepath.Join(dir, "dev"),
+		"serve --check --config " + file, "serve --check" + node, "serve" + node, "restore --from postgres" + node, dev,
 		"migrate up", "migrate down", "verify", "export", "export --segment s", "import --from postgres",
 	} {
 		var out bytes.Buffer
