@@ -70,7 +70,7 @@ func (n *Node) beginWatch(ctx context.Context, title string) error {
 	case err != nil:
 		return &NotApplied{Reason: "the segment is not watched, because PostgreSQL is not ready for it: " + pgurl.Discreet(err), RetryAfter: time.Second}
 	case len(n.document.Newest().Watches) >= feed.WatchesMax:
-		return &Invalid{Reason: fmt.Sprintf("the segment is not watched, because %d are already: end another watch first", feed.WatchesMax)}
+		return &Invalid{Reason: fmt.Sprintf("the segment is not watched, because %d segments are watched already: end another watch first", feed.WatchesMax)}
 	case !n.clock.IsCertain():
 		return &NotApplied{Reason: "the segment is not watched, because the cluster's time is in doubt: see headcount status", RetryAfter: time.Second}
 	}

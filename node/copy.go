@@ -85,7 +85,7 @@ func (n *Node) postgresError() error {
 	switch {
 	case n.document.Newest().Settings.OutboxBytesMax == 0:
 	case n.options.Copy == nil:
-		return errors.New("it has no URL")
+		return errors.New("the node has no PostgreSQL URL")
 	case n.options.PostgresError != nil:
 		return n.options.PostgresError()
 	}

@@ -76,7 +76,7 @@ func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
 		n.peers.Transport.Handle(peers.KindDemote, nil)
 	}
 	n3 := c.start(c.addresses[2], "")
-	wantReason(t, n3, "n1: its version is older; n2: its version is older")
+	wantReason(t, n3, "n1: the node runs an older release; n2: the node runs an older release")
 	for _, n := range c.nodes {
 		n.peers.Transport.Handle(peers.KindDemote, n.groups.AnswerDemotion)
 	}

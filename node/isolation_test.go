@@ -252,7 +252,7 @@ func TestAStuckReplacementCostsItsTwoTitles(t *testing.T) {
 	if _, err := n.Audience(t.Context(), Read{}, parse(t, "other"), 0, true); !errors.As(err, new(*Behind)) {
 		t.Errorf("a ranking, which includes the list: %v", err)
 	}
-	if problems := fmt.Sprint(n.Status().Placement); !strings.Contains(problems, `["list"] by ["new"] waits for them`) {
+	if problems := fmt.Sprint(n.Status().Placement); !strings.Contains(problems, `["list"] by ["new"] waits for these shards`) {
 		t.Errorf("the status does not name the replacement: %s", problems)
 	}
 	if titles := n.Status().PlacementSegments; !slices.Equal(titles, []string{"list", "new"}) {

@@ -32,7 +32,7 @@ func (n *Node) Resynced(shard uint32) uint64 { return n.document.Newest().Resync
 
 // explainStall quotes what the shards' leaders say of their copy: a failure, or else a wait.
 func (n *Node) explainStall() string {
-	why := "check that it answers, and see headcount status"
+	why := "check that PostgreSQL answers, and see headcount status"
 	for _, s := range n.Status().Shards {
 		if s.PostgresFailure != "" {
 			why = fmt.Sprintf("the copy of shard %d fails: %s", s.Shard, s.PostgresFailure)

@@ -8,7 +8,8 @@ func (n *Node) SavedAudiences(r Read, name string) (*saved.Catalog, error) {
 	return n.audiences.Catalog(n.ctx, r.Linearizable, name)
 }
 
-// SavedCount returns the count of a saved audience from memory, if a pass has counted its present expression.
+// SavedCount returns the latest count of a saved audience from memory, provided that the audience has been counted with
+// its present expression.
 func (n *Node) SavedCount(a *saved.Audience) (c saved.Count, counted bool) {
 	return n.audiences.Count(a)
 }

@@ -13,7 +13,7 @@ func (n *Node) announceVersion(ctx context.Context) {
 	for ctx.Err() == nil && !n.options.keepsWayBack && !n.peers.InForce(peers.Version) {
 		if n.document.Newest().Birth != nil && n.peers.AllHave(peers.Version) == nil {
 			if err := n.topology.Propose(ctx, cluster.Command{Upgraded: peers.Version}); err != nil {
-				n.logger.Debug("the upgrade is not in the document yet", "err", err)
+				n.logger.Debug("the cluster has not recorded yet that all nodes are upgraded", "err", err)
 			}
 		}
 		wait.Pause(ctx, peers.ReportEvery)

@@ -30,7 +30,7 @@ func (l latest) with(asOf int64, counts saved.Counts) *latest {
 	return &l
 }
 
-// Count returns an audience's count from the last pass, if that pass has counted the audience's present expression.
+// Count returns a saved audience's latest count, provided that the count was made for the audience's present expression.
 func (sv *Service) Count(a *saved.Audience) (c saved.Count, counted bool) {
 	l := sv.latest.Load()
 	c, counted = l.byExpression[a.Defined]

@@ -33,7 +33,7 @@ func (sv *Service) Lead(ctx context.Context, r *replica.Replica) {
 			sv.Document.Until(ctx, sv.anySaved)
 			c.noted = r.Machine.Stats().LastTick
 		} else if err := c.passIfDue(ctx, catalog); err != nil && ctx.Err() == nil && catalog == sv.Document.Catalog() {
-			log.Warn("the saved audiences keep their last counts for now", "a pass has failed", "err", err)
+			log.Warn("the saved audiences keep their last counts for now", "counting them has failed", "err", err)
 		}
 	}
 }

@@ -68,7 +68,8 @@ func (gd *Guard) Findings() []finding.Finding {
 	return nil
 }
 
-// Use counts this node's memberships as [Guard.whoIsFull] does. It leaves out the size of the process.
+// Use returns this node's memory limit, its budget, and the bytes that its memberships take, counted as [Guard.whoIsFull]
+// counts them. It leaves out the size of the process.
 func (gd *Guard) Use(c *shards.Core) peers.MemoryUse {
 	used, held := usedBy(c, gd.Self, usedBytes(c))
 	m := peers.MemoryUse{MembershipsBytes: used, LimitBytes: gd.Limit()}

@@ -29,7 +29,8 @@ const (
 	reportedMemoryAge = 3 * MeasureEvery
 )
 
-// BudgetOf returns what memberships may take of a node's limit, once no node runs an older program.
+// BudgetOf returns how many bytes memberships may take on a node with the given memory limit and number of shards, once no
+// node runs an older release.
 func (o *Env) BudgetOf(limit int64, shards int) int64 {
 	return membershipsPart(o.roomFor(limit, shards), true)
 }
@@ -220,8 +221,9 @@ func usedBy(c *shards.Core, id string, bytes map[int]int64) (used int64, shards 
 	return used, shards
 }
 
-// Reclaim sweeps this node's replicas, one at a time, until ctx ends. Entries alone would not do: there may be no writes
-// to make them, and a replica whose snapshot was open has work left when its leader has none.
+// Reclaim frees the memory of ended memberships in this node's replicas, one replica at a time, until ctx ends. Applying
+// log entries frees memory too, but is not enough: there may be no writes, and a replica whose snapshot was open has work
+// left when its leader has none.
 func (gd *Guard) Reclaim(ctx context.Context) {
 	wait.Every(ctx, time.Second, func() {
 		c := gd.Shards.Core()

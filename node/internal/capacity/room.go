@@ -9,7 +9,8 @@ import (
 	"headcount/node/internal/shards"
 )
 
-// Load returns what [cluster.Plan] needs. The load is not known while a node's zone is on its way into the document.
+// Load returns the load of the nodes and shards, as [cluster.Plan] needs it. The load is unknown while a node's zone has
+// yet to be recorded in the cluster's document.
 func (gd *Guard) Load() (load cluster.Load, known bool) {
 	c := gd.Shards.Core()
 	if c == nil {

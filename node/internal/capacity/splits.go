@@ -29,7 +29,8 @@ const (
 	saturatedFor      = time.Minute
 )
 
-// AskForSplits has the shard split when it is too large or too busy, until ctx ends. This node leads it.
+// AskForSplits requests a split whenever the shard is too large or too busy, until ctx ends. This node must lead the
+// shard.
 func (gd *Guard) AskForSplits(ctx context.Context, r *replica.Replica) {
 	r.TakeSubmitted()
 	r.TakeApplying()
@@ -52,7 +53,7 @@ func (gd *Guard) AskForSplits(ctx context.Context, r *replica.Replica) {
 			return
 		}
 		if err := gd.Topology.Propose(ctx, cluster.Command{Split: &cluster.Split{Parent: shard, Child: len(c.Shards)}}); err != nil {
-			gd.Logger.Debug("no split yet", "shard", r.Shard, "err", err)
+			gd.Logger.Debug("the shard cannot be split yet", "shard", r.Shard, "err", err)
 			return
 		}
 		strain = saturation{}

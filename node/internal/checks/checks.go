@@ -65,7 +65,7 @@ func (k *Checker) Lead(ctx context.Context, r *replica.Replica) {
 		case !k.Peers.InForce(peers.VersionChecks):
 		case s.Copy.Claimed == 0:
 			if err := k.claim(ctx, s); err != nil {
-				k.Logger.Debug("the database is not claimed yet", "err", err) // the copy says why
+				k.Logger.Debug("the cluster has not claimed its PostgreSQL database yet", "err", err) // the copy says why
 			}
 		case k.isDue(s.Copy) && !s.AwaitsResync():
 			if err := k.check(ctx, r, s); err != nil && ctx.Err() == nil {
@@ -91,7 +91,8 @@ func (k *Checker) claim(ctx context.Context, s *cluster.State) error {
 	return k.Topology.Propose(ctx, cluster.Command{Copy: &change})
 }
 
-// MayBeBesideOtherRows reports whether a claim has yet to decide [cluster.State.IsBesideOtherRows].
+// MayBeBesideOtherRows reports whether the cluster has yet to claim its database, and so to learn whether the database has
+// the rows of an earlier cluster: see [cluster.State.IsBesideOtherRows].
 func (k *Checker) MayBeBesideOtherRows(s *cluster.State) bool {
 	return k.Database != nil && s.Copy.Claimed == 0 && len(s.Birth.Ancestors) == 0 && s.Resynced == nil && k.Peers.InForce(peers.Version070)
 }
@@ -208,8 +209,8 @@ func (k *Checker) awaitCopy(ctx context.Context, s *cluster.State, until int64) 
 	return nil, compare.ErrBehind
 }
 
-// Notice is a [read.Notice]. The segments count as differing until a check, which begins at once, finds them equal.
-// It needs [peers.Version060].
+// Notice records the segments in which a member list has found PostgreSQL wrong: see [read.Notice]. They count as
+// differing until a check, which begins at once, finds them equal. Notice needs [peers.Version060].
 func (k *Checker) Notice(ctx context.Context, titles []string) {
 	s := k.Document.Newest()
 	titles = slices.DeleteFunc(slices.Clone(titles), s.Copy.Check.Differs)
@@ -225,7 +226,8 @@ func (k *Checker) Notice(ctx context.Context, titles []string) {
 	}
 }
 
-// Findings say what the last check and the lists since then have found, and whether that check is too long ago.
+// Findings reports the differences from PostgreSQL that the last check and later member lists have found, and whether a
+// check is overdue.
 func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 	if c := s.Copy.Check; len(c.Differing) > 0 && !s.AwaitsResync() {
 		found = append(found, finding.New(finding.PostgresDiffers, "PostgreSQL and the cluster differ in the segments %s, so their lists may lack members, and their events may be wrong", finding.Titles(c.Differing)).
@@ -238,10 +240,11 @@ func (k *Checker) Findings(s *cluster.State) (found []finding.Finding) {
 	return append(found, incompleteFindings(s.Copy.Incomplete)...)
 }
 
-// Census is [read.Reader.Census] of a cluster whose changes all pass the outbox.
+// Census calls [read.Reader.Census] if all of the cluster's changes pass through the outbox. It fails if the cluster does
+// not copy to PostgreSQL, if not all nodes are upgraded, or during a resync.
 func (k *Checker) Census(ctx context.Context, cursors []uint64) (c compare.Census, err error) {
 	if s := k.Document.Newest(); s.Birth != nil && s.Settings.OutboxBytesMax == 0 {
-		return c, &fault.Refused{Reason: "this cluster copies nothing to PostgreSQL, so it does not know whom it has written lately"}
+		return c, &fault.Refused{Reason: "this cluster copies nothing to PostgreSQL, so it does not know which users were written recently"}
 	} else if !k.Peers.InForce(peers.VersionChecks) {
 		return c, &fault.Refused{Reason: "not all nodes are upgraded yet"}
 	} else if k.Shards.Resyncing.Admit() != nil {

@@ -23,8 +23,8 @@ const (
 	steadyLooks = 5
 )
 
-// KeepLedger is a duty of the leader of shard 0. It deletes the receipts of the [pglayout.Ledger] that have served, and
-// records the segments whose change no outbox will complete.
+// KeepLedger deletes the receipts of the [pglayout.Ledger] that are no longer needed, and records as incomplete the
+// segments whose emptying or replacement no outbox will finish. It runs on the leader of shard 0.
 func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
 	var looks map[pglayout.Receipt]int
 	wait.Every(ctx, ledgerEvery, func() {
@@ -34,7 +34,7 @@ func (k *Checker) KeepLedger(ctx context.Context, _ *replica.Replica) {
 		}
 		var err error
 		if looks, err = k.settle(ctx, s, looks); err != nil {
-			k.Logger.Debug("the receipts in PostgreSQL are not settled", "err", err) // the copy says why
+			k.Logger.Debug("PostgreSQL's records of emptied and replaced segments could not be checked yet", "err", err) // the copy says why
 		}
 	})
 }
@@ -114,9 +114,10 @@ func (k *Checker) recordIncomplete(ctx context.Context, s *cluster.State, titles
 	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Incomplete: &found, Revision: s.Revision}})
 }
 
-// FindIncomplete is for a resync, when PostgreSQL has its mark. It returns the incomplete segments, and records them unless
-// the run is dry. smaller has the segments with fewer members in PostgreSQL than in the cluster: if one was replaced while
-// there is a gap, the gap may have taken a part of the new list.
+// FindIncomplete returns the segments that are only half emptied or replaced in PostgreSQL, and records them unless dry is
+// set. A resync calls it once PostgreSQL has the resync's mark. smaller lists the segments with fewer members in
+// PostgreSQL than in the cluster: if one of them was replaced while the copy has a gap, a part of the new list may have
+// been lost in the gap.
 func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool) ([]string, error) {
 	s := k.Document.Newest()
 	if k.Database == nil || !k.Peers.InForce(peers.Version060) {
@@ -150,7 +151,7 @@ func (k *Checker) FindIncomplete(ctx context.Context, smaller []string, dry bool
 	}
 	recorded := cluster.Incomplete{Copied: k.Document.Newest().Copy.Incomplete.Copied}
 	if slices.ContainsFunc(titles, func(title string) bool { return !recorded.Has(title) }) {
-		return nil, errors.New("the cluster's document keeps changing")
+		return nil, errors.New("the cluster's state keeps changing")
 	}
 	return titles, nil
 }
@@ -163,7 +164,8 @@ func (k *Checker) Emptied(ctx context.Context, title string) error {
 	return k.Topology.Propose(ctx, cluster.Command{Copy: &cluster.CopyChange{Emptied: title}})
 }
 
-// AcceptIncomplete deletes the receipts that would bring the finding back once it is dismissed.
+// AcceptIncomplete deletes the ledger's receipts that would raise the finding segment-incomplete again after it is
+// dismissed.
 func (k *Checker) AcceptIncomplete(ctx context.Context, s *cluster.State) error {
 	if k.Database == nil {
 		return nil

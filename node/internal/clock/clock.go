@@ -95,7 +95,8 @@ const (
 // by the monotonic clock. Once the time is certain, most is reset while any clock supports it.
 type agreement struct{ zero, most, all time.Duration }
 
-// New returns the clock of a process that has just started. Clocks that differ by skewMax at most always agree.
+// New returns the Clock of a process that has just started. Two nodes' clocks that differ by at most skewMax always count
+// as agreeing.
 func New(self string, skewMax, freshFor time.Duration, logger *slog.Logger) *Clock {
 	c := &Clock{Presence: newPresence(), self: self, skewMax: skewMax, freshFor: freshFor, logger: logger}
 	c.began, c.beganRaw = readTogether()
@@ -124,7 +125,7 @@ func (c *Clock) Certain() (now int64, ok bool) { return c.Now(), c.IsCertain() }
 // IsKnown reports whether the node has learned the cluster's time, and no longer goes by this machine's clock alone.
 func (c *Clock) IsKnown() bool { return timeState(c.state.Load()) != timeUnknown }
 
-// IsCertain reports whether the time may decide what cannot be undone.
+// IsCertain reports whether the cluster's time is certain enough for decisions that cannot be undone.
 func (c *Clock) IsCertain() bool { return timeState(c.state.Load()) == timeCertain }
 
 // FirstTime returns the time with which a new cluster begins, in Unix seconds: that of its founders'
@@ -138,8 +139,8 @@ func (c *Clock) FirstTime(founders []string, bucketSeconds int64) (now int64, ag
 	return int64((zero + at.monotonic) / time.Second), heard && clocks.showing(zero) >= clocks.most()
 }
 
-// Follow corrects the cluster's time by what the nodes' clocks show. logTime is the latest time in
-// the log, since 1970, or 0 while this node does not have all of the log.
+// Follow corrects the cluster's time from the nodes' clocks. logTime is the latest time recorded in the Raft log, as a
+// duration since 1970, or 0 while this node does not have the whole log.
 func (c *Clock) Follow(now Reading, s *cluster.State, logTime time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -15,8 +15,9 @@ const (
 	drainFor = time.Second
 )
 
-// Presence knows since when this node has been there for its clients. A request that was sent before that may have
-// waited for any time, in a socket or in its sender's retransmissions, while the client went on elsewhere.
+// Presence tracks since when this node has been present: running without a pause, and in contact with a majority. A
+// request that was sent before then may have waited indefinitely, in a socket or in its sender's retransmissions, while
+// the client continued with another node.
 //
 // One goroutine calls Beat, and any may call the other methods.
 type Presence struct {
@@ -29,8 +30,8 @@ type Presence struct {
 
 func newPresence() *Presence { return &Presence{began: time.Now(), slept: suspended()} }
 
-// Beat notes that the process runs, and whether it hears a majority. It returns for how long the process has stood
-// still, if that was an absence.
+// Beat records that the process is running, and whether it hears a majority of the nodes. If the process was paused for
+// longer than [AbsentAfter] since the last call, Beat returns the length of the pause, and otherwise 0.
 func (p *Presence) Beat(now time.Time, hears bool) (absence time.Duration) {
 	at, last, slept := now.Sub(p.began), time.Duration(p.beat.Load()), suspended()
 	if gap := at - last + slept - p.slept; last > 0 && gap > AbsentAfter {
@@ -52,7 +53,7 @@ func (p *Presence) beginAt(at time.Duration) {
 	}
 }
 
-// Vouches reports whether the node has been present from some time until now.
+// Vouches reports whether the node has been present without interruption between from and now.
 func (p *Presence) Vouches(from, now time.Time) bool {
 	last := time.Duration(p.beat.Load())
 	return (last == 0 || now.Sub(p.began)-last <= AbsentAfter) && from.Sub(p.began) >= time.Duration(p.since.Load())

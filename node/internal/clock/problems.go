@@ -11,7 +11,7 @@ import (
 // NoTime completes "this node …" while the time is not known.
 const NoTime = "has not learned the cluster's time yet"
 
-var inDoubt = fmt.Sprintf("all nodes were down, and their clocks are far from the end of the log. Nothing expires for good "+
+var inDoubt = fmt.Sprintf("all nodes were down, and their clocks are far from the last time recorded in the Raft log. No membership expires permanently "+
 	"until all clocks have agreed for %v, or a majority's for %v", allAgreeFor, mostAgreeFor)
 
 // Problems are the problems with the nodes' clocks that operators should know of.
@@ -45,7 +45,7 @@ func (c *Clock) Problems(s *cluster.State) Problems {
 	case timeDoubtful:
 		why := inDoubt
 		if _, heard := clocks.common(); !heard {
-			why = "all nodes were down, and no majority is back. Nothing expires for good until a majority is"
+			why = "all nodes were down, and a majority of them is not back yet. No membership expires permanently until a majority is back"
 		}
 		p.Warnings = append(p.Warnings, "the time is in doubt: "+why)
 		p.Findings = append(p.Findings, finding.New(finding.TimeInDoubt, "the time is in doubt: %s", why))
@@ -56,7 +56,7 @@ func (c *Clock) Problems(s *cluster.State) Problems {
 		if clocks.near(shown.wall, zero) {
 			continue
 		}
-		wrong := finding.New(finding.ClockWrong, "the clock of %s is %s the cluster's time, which goes on without it", shown.node, aheadOrBehind(ahead)).On(shown.node)
+		wrong := finding.New(finding.ClockWrong, "the clock of %s is %s the cluster's time, so the cluster ignores that clock", shown.node, aheadOrBehind(ahead)).On(shown.node)
 		p.Findings = append(p.Findings, wrong)
 		// If no clock supports the cluster's time, no node is better than the others.
 		if shown.node == c.self && state == timeCertain && clocks.showing(zero) > 0 {

@@ -14,7 +14,7 @@ type Reading struct {
 	slewed    time.Duration // by how much Go's monotonic clock is ahead of this one
 }
 
-// Read reads both clocks.
+// Read returns the present readings of this node's wall clock and monotonic clock.
 func (c *Clock) Read() Reading {
 	now, raw := readTogether()
 	r := Reading{wall: time.Duration(now.UnixNano()), monotonic: now.Sub(c.began), suspended: suspended()}
@@ -35,7 +35,7 @@ func readTogether() (now time.Time, raw time.Duration) {
 	}
 }
 
-// Report is what a node tells the others, in Unix nanoseconds.
+// Report is a node's wall clock and its view of the cluster's time, as sent to other nodes, in Unix nanoseconds.
 type Report struct {
 	Clock int64 `json:"clock"`          // its wall clock
 	Time  int64 `json:"time,omitempty"` // the cluster's time, if it is certain of that
@@ -60,8 +60,8 @@ type otherClock struct {
 	heard  time.Duration // when, by our monotonic clock
 }
 
-// TimeAt returns the cluster's time that another node has at least at an instant, as that node keeps it. So it holds
-// even if the two disagree about the time. ok is false unless the other has told it.
+// TimeAt returns a lower bound of the cluster's time, as another node keeps it, at the local instant at. The bound holds
+// even if the two nodes disagree about the time. ok is false if that node has not reported its time.
 func (c *Clock) TimeAt(node string, at time.Time) (theirs time.Time, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -69,7 +69,8 @@ func (c *Clock) TimeAt(node string, at time.Time) (theirs time.Time, ok bool) {
 	return time.Unix(0, int64(o.time-o.margin+at.Sub(c.began)-time.Duration(c.slewed.Load()))), o.time != 0
 }
 
-// Heard notes what another node told in answer to a question.
+// Heard records another node's clock report. sent and received are this node's clocks when it sent the request and when it
+// received the answer.
 func (c *Clock) Heard(node string, r Report, sent, received Reading) {
 	middle := (sent.monotonic + received.monotonic) / 2
 	o := otherClock{wall: time.Duration(r.Clock) - middle, margin: received.monotonic - middle, heard: received.monotonic}

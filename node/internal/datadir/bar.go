@@ -39,10 +39,11 @@ func (d *Dir) Bar(b Bar, groups ...string) error {
 // Bars returns the bars by group. The caller must not change the map.
 func (d *Dir) Bars() map[string]Bar { return d.identity.Load().Bars }
 
-// Witness returns the file that has a copy of what a group has confirmed: see package raftgroup.
+// Witness returns the path of a group's witness file, a second record of what the group has confirmed: see package
+// raftgroup.
 func (d *Dir) Witness(group string) string { return filepath.Join(d.Path, witnessesDir, group) }
 
-// Renew removes a group's witness and its bar, so that the group may begin with nothing.
+// Renew removes a group's witness file and its [Bar], so that the group may be opened empty.
 func (d *Dir) Renew(group string) error {
 	switch err := os.Remove(d.Witness(group)); {
 	case errors.Is(err, os.ErrNotExist):

@@ -181,8 +181,8 @@ func (d *Dir) Invites(id string) bool { return slices.Contains(d.identity.Load()
 // Document returns the cluster's document that is on disk, or nil.
 func (d *Dir) Document() *cluster.State { return d.identity.Load().Document }
 
-// Store writes the cluster's document to disk unless the one there is newer, or says the same: after a start the log
-// yields all older ones again.
+// Store writes the cluster's document to disk, unless the stored document is newer or the same. Older documents do arrive,
+// because the Raft log is replayed after a start.
 func (d *Dir) Store(s *cluster.State) error {
 	return d.update(func(w *Identity) bool {
 		if s.Birth == nil || w.Document != nil && s.Revision < w.Document.Revision || w.has(s) {

@@ -44,7 +44,7 @@ type Identity struct {
 	Share    *Share           `json:"share,omitempty"`
 }
 
-// NewInstance draws the name of a data directory.
+// NewInstance returns a new random identifier for a data directory.
 func NewInstance() string {
 	var instance transport.Instance
 	_, _ = rand.Read(instance[:]) // never fails

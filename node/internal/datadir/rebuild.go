@@ -30,7 +30,7 @@ func (d *Dir) Rebuild(seed func(groups string) (*Identity, error)) error {
 	return errors.Join(err, finishRebuild(d.Path))
 }
 
-// Replaced returns where [Dir.Rebuild] sets the old data aside, and whether there are groups.
+// Replaced returns the directory to which [Dir.Rebuild] moves the old data, and whether that directory has Raft groups.
 func (d *Dir) Replaced() (path string, hasGroups bool) {
 	path = filepath.Join(d.Path, replacedDir)
 	_, err := os.Stat(filepath.Join(path, groupsDir))

@@ -13,7 +13,8 @@ type SetAside struct {
 	Written time.Time // last, of all its files
 }
 
-// SetAside lists what was damaged, what is kept for its lost writes, and what [Dir.Rebuild] has replaced. What cannot be read is left out.
+// SetAside lists the data that was set aside: damaged replicas, replicas that are kept for their lost writes, and the data
+// that [Dir.Rebuild] has replaced. Entries that cannot be read are left out.
 func (d *Dir) SetAside() (all []SetAside) {
 	dir := os.DirFS(d.Path)
 	damaged, _ := fs.Glob(dir, groupsDir+"/damaged-*") // fails for a bad pattern only

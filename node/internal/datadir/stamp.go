@@ -68,8 +68,8 @@ func (d *Dir) NoteCaughtUp() error {
 // CaughtUpAfter reports whether [Dir.NoteCaughtUp] was called in a later start than a stamp's.
 func (d *Dir) CaughtUpAfter(s Stamp) bool { return d.identity.Load().CaughtUp > s.Epoch }
 
-// SetBack notes that the directory lacks a stamp which a node has seen: it bars a group, and begins a later epoch, so
-// that no evidence from before counts again.
+// SetBack records that the directory is an older copy: it lacks the stamp seen, which the node by has seen. SetBack bars
+// the group from being opened, and begins a later epoch, so that earlier stamps no longer count as evidence.
 func (d *Dir) SetBack(seen Stamp, by, group string) error {
 	return d.update(func(w *Identity) bool {
 		w.Epoch, w.Starts = max(w.Epoch, seen.Epoch), nil

@@ -120,7 +120,7 @@ func (gd *Guard) Findings() (found []finding.Finding) {
 	return found
 }
 
-// Watch keeps the verdict up to date, until ctx ends.
+// Watch keeps track of which writes each shard must refuse for lack of disk space, until ctx ends.
 func (gd *Guard) Watch(ctx context.Context) {
 	estimate := estimator{reports: make(map[string]heardRoom)}
 	for ctx.Err() == nil {
@@ -183,5 +183,5 @@ func judge(placed []cluster.Shard, all disks, earlier *verdict) *verdict {
 func newRefusal(k kind, node string) *fault.NotApplied {
 	refused := [kinds]string{additions: "additions", removals: "additions and removals", erasures: "all writes"}[k]
 	return &fault.NotApplied{Code: errcode.DiskFull, RetryAfter: 5 * time.Second, Reason: fmt.Sprintf(
-		"%s are refused, because the disk of node %s is nearly full, and there is no majority of nodes with more room", refused, node)}
+		"%s are refused, because the disk of node %s is nearly full, and the nodes that have more room are not a majority", refused, node)}
 }

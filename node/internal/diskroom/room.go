@@ -42,7 +42,7 @@ func kindOf(op fsm.Op) kind {
 	}
 }
 
-// Kept returns how much of a disk additions leave free.
+// Kept returns how many bytes of a disk must stay free for additions to be accepted.
 func Kept(d peers.DiskRoom) int64 { return keptFrom(additions, d) }
 
 // keptFrom returns how much of a disk a kind of write leaves free.

@@ -61,7 +61,8 @@ func (k *Keeper) Newest() *cluster.State {
 // reading them.
 func (k *Keeper) Changed() <-chan struct{} { return k.changed.Next() }
 
-// Until waits until something holds of the document. It returns false if ctx ends before.
+// Until waits until holds returns true, and calls holds again whenever the document changes. It returns false if ctx ends
+// first.
 func (k *Keeper) Until(ctx context.Context, holds func() bool) bool {
 	return k.changed.Until(ctx, holds)
 }

@@ -35,7 +35,8 @@ func (r *replacements) restored(s *cluster.State) {
 	}
 }
 
-// Spares reports whether the replacements after one number and up to another are known to leave these segments alone.
+// Spares reports whether the replacements numbered above after, up to and including upTo, are known to involve none of the
+// given segments.
 func (k *Keeper) Spares(after, upTo uint64, titles []string) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -75,7 +75,7 @@ func PeerKind(err error) errcode.PeerKind {
 	return 0
 }
 
-// Brief drops from an error what a reader of a status page need not see.
+// Brief shortens an error for a status page, by dropping the details that an operator does not need.
 func Brief(err error) error {
 	switch {
 	case errors.Is(err, transport.ErrRefused), errors.Is(err, transport.ErrTLS): // they say what to correct
@@ -90,8 +90,8 @@ func Brief(err error) error {
 	return err
 }
 
-// First keeps the first failure, but prefers one that leaves the outcome open:
-// that is what the client must know.
+// First chooses which of two errors to report. It returns first, unless first is nil or only err is an *Unknown: a client
+// must learn that a write may have taken effect.
 func First(first, err error) error {
 	var open *Unknown
 	if first == nil || errors.As(err, &open) && !errors.As(first, &open) {

@@ -20,7 +20,7 @@ const (
 	Unable   // to take any write: it is stopping or silent, or its replica does not apply the log
 )
 
-// IsSlow reports whether everything is slow that waits for such a node.
+// IsSlow reports whether the grade is [Slow] or [VerySlow]. Such a node slows down everything that waits for it.
 func (g Grade) IsSlow() bool { return g == Slow || g == VerySlow }
 
 // Interval is how often a node is judged. All times here are counted in intervals, so a pause of the process adds nothing.
@@ -42,7 +42,8 @@ const (
 	forgivenAfter = time.Hour
 )
 
-// Record is the verdict on a node, with as much of its past as the next one needs. The zero value is that of a fit node.
+// Record is a node's present [Grade], with the history that [Record.Next] needs to compute the next grade. The zero value
+// describes a fit node.
 type Record struct {
 	Grade     Grade         // never Drained or Unable, which are not measured
 	Why       string        // why the node is unfit, or was last unfit
@@ -71,7 +72,7 @@ func (r Record) Next(own Signs, others []Signs) Record {
 	case r.score > 0 && (r.Grade.IsSlow() || r.Grade == Distant):
 		return r
 	case r.noPostgres >= noPostgresAfter:
-		return r.unfit(NoPostgres, postgres, "it cannot use PostgreSQL, which other nodes can")
+		return r.unfit(NoPostgres, postgres, "the node cannot use PostgreSQL, although other nodes can")
 	}
 	// A node is no better for the others having become as bad.
 	persists := r.cause == disk && own.Sync >= syncFloor || r.cause == postgres && own.NoPostgres

@@ -30,18 +30,18 @@ func TestWhoIsUnfitAndHowSoon(t *testing.T) {
 		grade  Grade
 		why    string
 	}{
-		"a slow disk":          {slowDisk, bothWell, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
-		"a very slow disk":     {Signs{Sync: 3004 * ms, Delay: 60 * ms}, bothWell, 2 * time.Second, VerySlow, "syncs take 3s, on the others 2ms"},
-		"busy on a slow disk":  {Signs{Sync: 500 * ms, Used: 4}, bothWell, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
-		"two of five are slow": {slowDisk, []Signs{slowDisk, well, well, well}, 5 * time.Second, Slow, "syncs take 500ms, on the others 2ms"},
-		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "syncs take 500ms"},
+		"a slow disk":          {slowDisk, bothWell, 5 * time.Second, Slow, "disk syncs take 500ms, while the other nodes measure 2ms"},
+		"a very slow disk":     {Signs{Sync: 3004 * ms, Delay: 60 * ms}, bothWell, 2 * time.Second, VerySlow, "disk syncs take 3s, while the other nodes measure 2ms"},
+		"busy on a slow disk":  {Signs{Sync: 500 * ms, Used: 4}, bothWell, 5 * time.Second, Slow, "disk syncs take 500ms, while the other nodes measure 2ms"},
+		"two of five are slow": {slowDisk, []Signs{slowDisk, well, well, well}, 5 * time.Second, Slow, "disk syncs take 500ms, while the other nodes measure 2ms"},
+		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "disk syncs take 500ms"},
 		"starved": {
 			Signs{Delay: 300 * ms, Sync: 400 * ms, RoundTrip: 400 * ms, Used: 4.0 / 9},
 			bothWell,
-			5 * time.Second, Slow, "the process is scheduled 300ms late, on the others 1ms",
+			5 * time.Second, Slow, "the process is scheduled 300ms late, while the other nodes measure 1ms",
 		},
-		"slow links":    {Signs{RoundTrip: 300 * ms, Used: 2}, bothWell, 5 * time.Second, Slow, "round trips take 300ms, on the others 1ms"},
-		"no PostgreSQL": {cutOff, []Signs{cutOff, well}, 20 * time.Second, NoPostgres, "it cannot use PostgreSQL, which other nodes can"},
+		"slow links":    {Signs{RoundTrip: 300 * ms, Used: 2}, bothWell, 5 * time.Second, Slow, "network round trips take 300ms, while the other nodes measure 1ms"},
+		"no PostgreSQL": {cutOff, []Signs{cutOff, well}, 20 * time.Second, NoPostgres, "the node cannot use PostgreSQL, although other nodes can"},
 	} {
 		r := Record{}.Next(well, bothWell).after(c.after-Interval, c.own, c.others)
 		if r.Grade != Fit {

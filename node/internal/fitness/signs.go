@@ -42,13 +42,14 @@ const (
 	severeMin = time.Second
 )
 
-// Assumed returns the signs of a node whose program reports none: well, but not by much.
+// Assumed returns the Signs to assume for a node whose release reports none: each delay is half of the least that can
+// count as slow.
 func Assumed(processors int, noPostgres bool) Signs {
 	return Signs{Sync: syncFloor / 2, Delay: delayFloor / 2, RoundTrip: roundTripFloor / 2, Processors: processors, NoPostgres: noPostgres, assumed: true}
 }
 
-// RoundTrip returns [Signs.RoundTrip] from the round trip to each of the others, or 0 if that is not known. One that was
-// long because the other node was scheduled late says nothing of the network.
+// RoundTrip computes [Signs.RoundTrip] from the round trips to the other nodes, or returns 0 if it is unknown. It ignores
+// a round trip that was long because the other node's process was scheduled late, which says nothing about the network.
 func RoundTrip(trips []time.Duration, others []Signs) time.Duration {
 	var telling []time.Duration
 	for i, trip := range trips {
@@ -82,8 +83,8 @@ var measures = []struct {
 	text  string
 }{
 	{scheduler, func(s Signs) time.Duration { return s.Delay }, delayFloor, 0.2, "the process is scheduled %v late"},
-	{disk, func(s Signs) time.Duration { return s.Sync }, syncFloor, 0.75, "syncs take %v"},
-	{network, func(s Signs) time.Duration { return s.RoundTrip }, roundTripFloor, 0.75, "round trips take %v"},
+	{disk, func(s Signs) time.Duration { return s.Sync }, syncFloor, 0.75, "disk syncs take %v"},
+	{network, func(s Signs) time.Duration { return s.RoundTrip }, roundTripFloor, 0.75, "network round trips take %v"},
 }
 
 // symptom is a figure in which a node is much worse than more than half of the others.
@@ -108,7 +109,7 @@ func worstSymptom(own Signs, others []Signs) (worst symptom) {
 		}
 		worst = symptom{m.cause, mine, fmt.Sprintf(m.text, rounded(mine))}
 		if !slices.ContainsFunc(others, func(s Signs) bool { return s.assumed }) {
-			worst.text += fmt.Sprint(", on the others ", rounded(theirs))
+			worst.text += fmt.Sprint(", while the other nodes measure ", rounded(theirs))
 		}
 	}
 	return worst

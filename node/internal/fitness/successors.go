@@ -15,8 +15,8 @@ type Voter struct {
 	Excluded bool // it votes, but is not to lead
 }
 
-// Successors returns the voters to any of which a leader of some grade hands over: the best ones, or none if it stays.
-// mayResign says that it gives up its leadership even if that transfer fails.
+// Successors returns the best voters to which a leader with the given grade should transfer its leadership, or none if it
+// should keep leading. mayResign says that the leader should step down even if the transfer fails.
 func Successors(leader Grade, others []Voter) (ids []string, mayResign bool) {
 	candidates := slices.DeleteFunc(slices.Clone(others), func(v Voter) bool { return v.Excluded || !v.relieves(leader) })
 	if len(candidates) == 0 || leader != Unable && !hasQuickMajority(leader, others) {

@@ -121,8 +121,8 @@ const LogFileBytes = 16 << 20
 // keptFree has a snapshot stop one file short of the room that the logs need, below which erasures are refused.
 func (g *Groups) keptFree() int64 { return int64(len(g.All())+1) * LogFileBytes }
 
-// Upgraded reports whether snapshots need not be readable by older programs. It goes by the document on disk, which keeps
-// older programs from starting.
+// Upgraded reports whether snapshots may use formats that older releases cannot read. It decides by the document on disk,
+// which keeps older releases from starting.
 func (g *Groups) Upgraded() bool {
 	stored := g.Document.Stored() // a node that joins has none yet
 	return stored != nil && stored.StoresLeaves
@@ -134,8 +134,8 @@ func (g *Groups) HasShard(shard uint32) bool {
 	return g.Dir.Knows(name) || raftgroup.Exists(g.Dir.Groups(), name)
 }
 
-// RemoveShard deletes what this node has of a shard, whose group must be closed. Lost writes are only set aside, under
-// a name that no healing uses again.
+// RemoveShard deletes this node's replica of a shard, whose group must be closed. A replica that has writes which the
+// cluster has lost is set aside instead, under a name that no later repair overwrites.
 func (g *Groups) RemoveShard(shard uint32) error {
 	name := ShardName(shard)
 	if at, dir := g.Dir.Bars()[name].LostAt, g.Dir.Groups(); at != 0 && raftgroup.Exists(dir, name) {

@@ -20,8 +20,8 @@ const handOverTimeout = time.Second
 // AnyVoter lets [Groups.HandOver] choose among all voters.
 func AnyVoter(string) bool { return true }
 
-// HandOver gives a group's leadership to one of the voters that may have it, if this node leads and
-// [fitness.Successors] says so. It reports whether a transfer has failed.
+// HandOver transfers a group's leadership to an eligible voter, if this node leads the group and [fitness.Successors]
+// names a successor. It reports whether a transfer has failed.
 func (g *Groups) HandOver(ctx context.Context, group *raftgroup.Group, grade fitness.Grade, mayLead func(id string) bool) (failed bool) {
 	term := group.Term()
 	if !group.IsLeader() {

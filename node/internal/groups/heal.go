@@ -60,21 +60,21 @@ type Damage struct {
 // Error implements error.
 func (d *Damage) Error() string { return d.Group + " " + d.String() }
 
-// String completes "shard 0 …".
+// String describes the damage, as the rest of a sentence that begins with the group's name, such as "shard 0 …".
 func (d *Damage) String() string {
 	if d.kept {
 		return "has acknowledged writes here that the cluster has lost (" + d.What + "): this node keeps them, " +
 			`and neither votes nor answers for it. See "Acknowledged writes are lost" in docs/RECOVERY.md`
 	}
-	text := "is damaged here (" + d.What + "): this node neither votes nor answers for it until the others have sent it anew"
+	text := "is damaged here (" + d.What + "): this node neither votes nor answers for it until the other nodes have sent a new copy"
 	if why := d.waits.Load(); why != nil {
-		text += ". They cannot yet (" + *why + "): start those that are missing, and upgrade those that are older, " +
+		text += ". They cannot send one yet (" + *why + "): start the nodes that are down, and upgrade those that run an older release, " +
 			"or let this node leave, remove its data directory, and let it join anew. If a majority is lost for good, see docs/RECOVERY.md"
 	}
 	return text
 }
 
-// DamageOf returns the damage that an error of opening a group tells of, nil for any other.
+// DamageOf returns the Damage that an error from opening a group indicates, or nil if the error has another cause.
 func DamageOf(err error) *Damage {
 	if found := new(raftgroup.Damage); errors.As(err, &found) {
 		return &Damage{Group: found.Group, What: found.What}
@@ -93,9 +93,9 @@ func (g *Groups) Heal(ctx context.Context, d *Damage) error {
 		return ctx.Err()
 	}
 	g.Logger.Error("a replica on this node is damaged, and will be copied anew from the other nodes", "group", d.Group, "damage", d.What)
-	found := g.about(d.Group, finding.New(finding.ReplicaDamaged, "its replica of %s was damaged: %s", d.Group, d.What).At(time.Now().Unix()))
+	found := g.about(d.Group, finding.New(finding.ReplicaDamaged, "the node's replica of %s was damaged: %s", d.Group, d.What).At(time.Now().Unix()))
 	if _, outdated := g.Dir.Bars()[d.Group]; outdated {
-		found = found.Advise(`the other nodes send it anew by themselves; read "Volume snapshots" in docs/RECOVERY.md, then dismiss this`)
+		found = found.Advise(`the other nodes send a new copy automatically; read "Volume snapshots" in docs/RECOVERY.md, then dismiss this finding`)
 	}
 	g.damaged.Store(&found)
 	// From now on an empty replica is a damaged one, and never one that begins.
@@ -179,12 +179,13 @@ func (g *Groups) askToDemote(ctx context.Context, id string, request []byte) ([]
 	defer cancel()
 	reply, err := g.Peers.Call(ctx, id, peers.KindDemote, request)
 	if fault.PeerKind(err) == errcode.PeerUnknownRequest {
-		return nil, errors.New("its version is older")
+		return nil, errors.New("the node runs an older release")
 	}
 	return reply, err
 }
 
-// AnswerDemotion handles peers.KindDemote: here if this node leads the group, otherwise by passing it on once.
+// AnswerDemotion handles peers.KindDemote, a request to remove a damaged replica's vote. If this node does not lead the
+// group, it forwards the request to the leader, at most once.
 func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, error) {
 	var d demotion
 	if err := json.Unmarshal(payload, &d); err != nil {
@@ -211,7 +212,7 @@ func (g *Groups) AnswerDemotion(ctx context.Context, payload []byte) ([]byte, er
 		g.Logger.Warn("a node's replica is damaged: its vote is taken away until it has caught up", "group", d.Group, "member", d.Node)
 		return json.Marshal(g.Document.Newest())
 	case leader == "" || leader == d.Node || d.PassedOn:
-		return nil, errors.New("it knows no leader")
+		return nil, errors.New("the node knows no leader that can remove the damaged replica's vote")
 	}
 	d.PassedOn = true
 	request, err := json.Marshal(d)

@@ -9,8 +9,9 @@ import (
 	"headcount/node/internal/datadir"
 )
 
-// Keep bars a shard's group whose leader has lost committed entries ([raftgroup.Group.Loss]). The replica is never healed,
-// because it may have the only copy of them. The bar outlasts restarts: the leader's next snapshot hides the evidence.
+// Keep bars this node's replica of a shard from being opened, because the shard's leader has lost committed entries
+// ([raftgroup.Group.Loss]). The replica is never repaired, because it may have the only copy of those entries. The bar
+// outlasts restarts, because the leader's next snapshot hides the evidence of the loss.
 func (g *Groups) Keep(group string, loss error) *Damage {
 	if err := g.Dir.Bar(datadir.Bar{Why: loss.Error(), LostAt: time.Now().Unix()}, group); err != nil {
 		g.Fatal(err)
@@ -22,7 +23,7 @@ func (g *Groups) Keep(group string, loss error) *Damage {
 func (g *Groups) Findings() (found []finding.Finding) {
 	lost := func(group, why string, at int64) {
 		found = append(found, g.about(group, finding.New(finding.WritesLost,
-			"its replica of %s keeps acknowledged writes that the cluster has lost: %s", group, why).At(at)))
+			"the node's replica of %s keeps acknowledged writes that the cluster has lost: %s", group, why).At(at)))
 	}
 	for group, bar := range g.Dir.Bars() {
 		if bar.LostAt != 0 {

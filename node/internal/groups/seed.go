@@ -10,14 +10,15 @@ import (
 	"headcount/raftgroup"
 )
 
-// Draft is the group of a child while its parent's replica prepares the split.
+// Draft is the unfinished Raft group of a child shard, while the parent's replica prepares the split.
 type Draft struct {
 	work   *fsm.Preparation
 	files  *raftgroup.Draft // nil once they are discarded
 	logger *slog.Logger
 }
 
-// DraftShard begins the group of a child, and the division of its parent's machine.
+// DraftShard starts preparing a split: it begins the child shard's Raft group, and the division of the parent's state
+// machine.
 func (g *Groups) DraftShard(parent *fsm.Machine, child uint32, voters []string) (*Draft, error) {
 	files, err := raftgroup.NewDraft(g.seedOptions(child, nil), voters...)
 	if err != nil {
@@ -26,7 +27,8 @@ func (g *Groups) DraftShard(parent *fsm.Machine, child uint32, voters []string) 
 	return &Draft{parent.PrepareSplit(child, files), files, g.Logger.With("shard", child)}, nil
 }
 
-// Advance is [fsm.Preparation.Advance]. It deletes the files at once if they are of no use.
+// Advance calls [fsm.Preparation.Advance]. If writing the child's snapshot has failed, it deletes the draft's files at
+// once.
 func (d *Draft) Advance(ctx context.Context) error {
 	err := d.work.Advance(ctx)
 	if failure := d.work.Failure(); failure != nil {

@@ -26,8 +26,8 @@ type retry struct {
 	at    time.Time
 }
 
-// Act paces elections after each verdict, and hands over leaderships while this node is unfit, until ctx ends. It is not a
-// leader's duty, because duties begin only after a write.
+// Act adjusts this node's election timing each time its fitness is judged, and hands over its leaderships while it is
+// unfit, until ctx ends. Act does not run as a leader's duty, because duties begin only after a write has succeeded.
 func (ct *Controller) Act(ctx context.Context) {
 	var lastGrade fitness.Grade
 	retries := make(map[string]*retry) // by group

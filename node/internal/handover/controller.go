@@ -42,7 +42,8 @@ type Env struct {
 	Logger   *slog.Logger
 }
 
-// Controller has this node's verdict on itself. Its methods may be called from any goroutine.
+// Controller judges whether this node is fit to lead, and acts on the result. Its methods may be called from any
+// goroutine.
 type Controller struct {
 	Env
 	latest atomic.Pointer[verdict]
@@ -66,7 +67,7 @@ func New(env Env) *Controller {
 	return ct
 }
 
-// Judge renews the verdict until ctx ends.
+// Judge reassesses this node's fitness to lead at regular intervals, until ctx ends.
 func (ct *Controller) Judge(ctx context.Context) {
 	for ctx.Err() == nil {
 		delay, used := awaitInterval(ctx)
@@ -116,7 +117,7 @@ func fellows(s *cluster.State, self string) (ids []string) {
 	return slices.DeleteFunc(slices.Compact(ids), func(id string) bool { return id == self })
 }
 
-// Report returns what this node tells the others.
+// Report returns this node's fitness, as it is reported to the other nodes.
 func (ct *Controller) Report() peers.Fitness {
 	last := ct.latest.Load()
 	f := peers.Fitness{Signs: last.signs, Grade: last.Grade, Unready: ct.Unready()}
@@ -124,7 +125,8 @@ func (ct *Controller) Report() peers.Fitness {
 	return f
 }
 
-// Unready says why clients should use other nodes, "" unless this one is slow or drained, and [Controller.OthersSuffice].
+// Unready returns why clients should use other nodes. The result is "" unless this node is slow or drained, and
+// [Controller.OthersSuffice] is true.
 func (ct *Controller) Unready() string {
 	switch {
 	case !ct.isAvoided(ct.Self) || !ct.Peers.InForce(peers.Version060) || !ct.OthersSuffice(): // an older program may be as slow
@@ -148,15 +150,15 @@ func (ct *Controller) Findings() []finding.Finding {
 		return nil
 	case fitness.Recovering:
 		f.Message = "the node is recovering; when it was last unfit to lead, the cause was: " + last.Why
-		f = f.Advise("find the cause if this recurs; it may lead again once it has been well for %v", last.Probation)
+		f = f.Advise("find the cause if this recurs; the node may lead again once it has been healthy for %v", last.Probation)
 	case fitness.Distant:
 		f.Severity = finding.Info
-		f = f.Advise("check its network, unless it is meant to be far from the other nodes")
+		f = f.Advise("check the node's network, unless the node is meant to be far from the other nodes")
 	case fitness.NoPostgres:
 		if err := ct.PostgresError(); err != nil {
 			f.Message += ": " + strings.Join(strings.Fields(err.Error()), " ") // pgx's has several lines
 		}
-		f = f.Advise("check the node's postgres.url, and its network path to the server; the other nodes copy meanwhile")
+		f = f.Advise("check the node's postgres.url, and its network path to the server; meanwhile the other nodes copy the writes to PostgreSQL")
 	}
 	return []finding.Finding{f}
 }

@@ -30,8 +30,8 @@ func awaitInterval(ctx context.Context) (delay time.Duration, used float64) {
 	return delay, float64(peers.ProcessorTime()-usedBefore) / float64(time.Since(began))
 }
 
-// ProbeDisk syncs a byte once in each interval, until ctx ends. The logs say nothing of a disk while nothing is
-// written, which is so on all followers of a leader that hangs.
+// ProbeDisk measures the disk by syncing one byte in each interval, until ctx ends. The Raft logs measure the disk only
+// while entries are written, and the followers of a leader that hangs write none.
 func (ct *Controller) ProbeDisk(ctx context.Context) {
 	for ; ctx.Err() == nil; wait.Pause(ctx, time.Minute) {
 		if err := ct.probeDisk(ctx); err != nil {

@@ -29,7 +29,8 @@ func (mn *Monitor) Assess() (reasons, warnings []string) {
 	return reasons, warnings
 }
 
-// Transition says that this node is joining or leaving, or returns "". Such a node can serve.
+// Transition returns a message if this node is joining or leaving the cluster, and otherwise "". A joining or leaving node
+// can still serve.
 func (mn *Monitor) Transition() string {
 	if mn.Shards.Core() == nil || mn.Life.State().Phase == life.Removed {
 		return ""
@@ -140,9 +141,9 @@ func (v readinessView) judge() (reasons, warnings []string) {
 		case s.stale && s.led:
 			problem = "is catching up on this node"
 		case s.leaderless:
-			problem, tolerated = "has no leader: it takes no writes, and its counts stand still", isUseful && (v.wasReady || s.down)
+			problem, tolerated = "has no leader: it takes no writes, and its counts are not updated", isUseful && (v.wasReady || s.down)
 		case s.stale:
-			problem, tolerated = "has old counts on this node: it or its leader is catching up", isUseful && (v.wasReady || s.down)
+			problem, tolerated = "has old counts on this node: this node or the shard's leader is catching up", isUseful && (v.wasReady || s.down)
 		case s.unfit != "":
 			problem, tolerated = s.unfit, v.hasServed
 		default:

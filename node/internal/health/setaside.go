@@ -10,7 +10,8 @@ import (
 
 const setAsideCheckEvery = 2 * time.Second
 
-// WatchSetAside finds the data that was set aside and is overdue, until ctx ends. It is an operator's to delete.
+// WatchSetAside looks for data that was set aside and is overdue for deletion, until ctx ends. Only an operator deletes
+// such data.
 func (mn *Monitor) WatchSetAside(ctx context.Context) {
 	wait.Every(ctx, setAsideCheckEvery, func() {
 		// The IDs in a replica's files may have used up three fifths of their time when it stops.

@@ -44,9 +44,9 @@ func (s State) Reason() string {
 	case s.reason != nil:
 		return s.reason.String()
 	case s.Phase == Member:
-		return "it opens its shards"
+		return "the node is opening its shards"
 	default:
-		return "it looks for the others"
+		return "the node is looking for the other nodes"
 	}
 }
 
@@ -56,7 +56,7 @@ func (s State) IsRegistered() bool { return s.Phase > Registering }
 // IsOpen reports whether the cluster group is open.
 func (s State) IsOpen() bool { return s.Phase > Healing }
 
-// Because is a reason that does not change.
+// Because is a fixed text that gives the reason for a phase: see [Cycle.Enter].
 type Because string
 
 func (b Because) String() string { return string(b) }
@@ -90,7 +90,7 @@ func (c *Cycle) Enter(p Phase, reason fmt.Stringer) (changed bool) {
 	return p != old.Phase || now.Reason() != old.Reason()
 }
 
-// Approach goes on to a step of the shutdown. It ignores an earlier one.
+// Approach advances to a step of the shutdown. It ignores a step that is earlier than the present one.
 func (c *Cycle) Approach(e Exit) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

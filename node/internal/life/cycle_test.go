@@ -18,10 +18,10 @@ func TestACycleNeverGoesBack(t *testing.T) {
 		says    string
 	}{
 		{Healing, Because("damaged"), true, false, "damaged"},
-		{Seeking, nil, true, true, "it looks for the others"},
+		{Seeking, nil, true, true, "the node is looking for the other nodes"},
 		{Seeking, Because("no leader"), true, true, "no leader"},
 		{Seeking, Because("no leader"), false, true, "no leader"},
-		{Member, nil, true, true, "it opens its shards"},
+		{Member, nil, true, true, "the node is opening its shards"},
 		{Removed, Because("left"), true, true, "left"},
 		{Member, nil, false, true, "left"},
 	} {

@@ -48,7 +48,7 @@ func (r request) encode() []byte {
 	return wire.Append(wire.AppendText(b, r.leader), uint64(r.used))
 }
 
-// Source is a replica that serves.
+// Source is a replica that answers reads, and from which mirrors get their counts.
 type Source interface {
 	Age() time.Duration
 	Leader() string
@@ -56,7 +56,8 @@ type Source interface {
 	Tally(reuseFor time.Duration) *Tally
 }
 
-// Answer answers a mirror once there is news, or at once if the request says so.
+// Answer handles a mirror's request for counts. It replies when there is a change to report, or at once if the request
+// asks for that.
 func Answer[S Source](ctx context.Context, payload []byte, of func(shard uint32) (S, error)) ([]byte, error) {
 	f := wire.Reader{Rest: payload}
 	theirs := request{uint32(f.Number()), f.Number(), int64(f.Number()), f.Number(), f.Number() == 1, f.Text(), -1}
@@ -99,7 +100,8 @@ type Cache struct {
 	at    time.Time
 }
 
-// Take returns the machine's counts, or those that it had up to reuseFor ago. now returns the cluster's time.
+// Take returns the machine's counts. It may return cached counts that are up to reuseFor out of date. now returns the
+// cluster's time.
 func (c *Cache) Take(m *fsm.Machine, now func() int64, bucketSeconds int64, reuseFor time.Duration) *Tally {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -47,8 +47,8 @@ func (m *Mirror) Tally() *Tally { return m.tally.Load() }
 // Changes returns a number that grows whenever the tally changes, or the mirror takes over.
 func (m *Mirror) Changes() uint64 { return m.changes.Load() }
 
-// Age returns how long ago the tally last had all that was committed, at most. Without a tally, it returns for how long the
-// node has been without counts.
+// Age returns an upper bound of how long ago the tally last included all committed writes. Without a tally, it returns for
+// how long the node has been without counts.
 func (m *Mirror) Age() time.Duration { return time.Since(m.began) - time.Duration(m.asOf.Load()) }
 
 // Leader returns the node that was last said to lead, or "", and a context that ends when that changes.
@@ -57,7 +57,8 @@ func (m *Mirror) Leader() (id string, until context.Context) {
 	return told.id, told.until
 }
 
-// TakeOver notes that this node's replica has stopped answering, and had every write from before a moment.
+// TakeOver records that this node's replica has stopped answering reads, and that the replica had every write from before
+// asOf.
 func (m *Mirror) TakeOver(asOf time.Time) {
 	if m.Tally() == nil {
 		m.asOf.Store(int64(asOf.Sub(m.began)))
@@ -65,8 +66,8 @@ func (m *Mirror) TakeOver(asOf time.Time) {
 	m.changes.Add(1)
 }
 
-// Empty gives up a tally, which may be nil, because this node's replica has got as far. It reports false, and does
-// nothing, if the mirror has another by now.
+// Empty discards the tally t, which may be nil, because this node's replica has caught up with it. If the mirror has a
+// different tally by now, Empty does nothing and returns false.
 func (m *Mirror) Empty(t *Tally) bool {
 	if t != nil && !m.tally.CompareAndSwap(t, nil) {
 		return false
@@ -79,7 +80,8 @@ func (m *Mirror) Empty(t *Tally) bool {
 // Call sends a request to [Answer] on another node.
 type Call func(request []byte) (reply []byte, err error)
 
-// Refresh asks for news, which may take quietMax, and reports whether there was an answer. Only one goroutine may call it.
+// Refresh asks a replica for changes to the counts, and reports whether the replica answered. The answer may take quietMax
+// if nothing changes. Only one goroutine may call Refresh.
 func (m *Mirror) Refresh(call Call) bool {
 	asked := time.Since(m.began)
 	have, r, ok := m.ask(call, false)

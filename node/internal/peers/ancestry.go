@@ -25,7 +25,7 @@ func (p *Peers) Ancestry() (a Ancestry) {
 // old nodes it would take writes that the new cluster never gets.
 func (p *Peers) yieldTo(id string, theirs Ancestry) {
 	if birth := p.Document.Newest().Birth; birth != nil && slices.Contains(theirs.Ancestors, birth.Incarnation) {
-		p.Fatal(fmt.Errorf("refused: node %s was recovered or restored, and its cluster has taken the place of this node's. "+
+		p.Fatal(fmt.Errorf("refused: node %s was recovered or restored, and its cluster has taken the place of this node's cluster. "+
 			"Move %s away, and let this node join anew", id, p.Dir.Path))
 	}
 }

@@ -10,7 +10,7 @@ import (
 // lateFor is how long reads avoid a node after another has answered in its place.
 const lateFor = 2 * time.Second
 
-// Fitness is how a node has judged itself.
+// Fitness is a node's own assessment of how fit it is to lead.
 type Fitness struct {
 	fitness.Signs
 	Grade fitness.Grade `json:"grade,omitempty"`
@@ -50,7 +50,7 @@ func (p *Peers) RoundTrip(id string) time.Duration {
 	return p.mu.reports[id].reply.took
 }
 
-// NoteLate notes that a node was asked first, and another has answered sooner.
+// NoteLate records that a node was asked first for a read, but another node answered sooner.
 func (p *Peers) NoteLate(id string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -60,7 +60,7 @@ func (p *Peers) NoteLate(id string) {
 	}
 }
 
-// IsLate reports whether a node was late with a read a moment ago, or is with its report.
+// IsLate reports whether a node was recently late with a read (see [Peers.NoteLate]), or its status report is overdue.
 func (p *Peers) IsLate(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

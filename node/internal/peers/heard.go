@@ -46,8 +46,9 @@ func (p *Peers) Group(id, name string) (_ GroupReport, asked time.Time, ok bool)
 	return g, r.asked, ok
 }
 
-// Follows reports whether a node's replica follows the log of a group that this node leads: it has applied an entry,
-// and either all that was committed when it reported, or nearly all and more than the time before.
+// Follows reports whether a node's replica keeps up with the log of a group that this node leads. The replica must have
+// applied at least one entry. It must also have applied all entries that were committed when it reported, or else nearly
+// all of them and more than at its previous report.
 func (p *Peers) Follows(id, group string, entry uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

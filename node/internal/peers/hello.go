@@ -114,7 +114,8 @@ func (p *Peers) sayHello(ctx context.Context, address string, request helloReque
 	return h, json.Unmarshal(reply, &h)
 }
 
-// Silent lists the nodes that do not answer now with their data: a report may be seconds old.
+// Silent asks the given nodes now, and lists those that do not answer with their data. It does not rely on status reports,
+// which may be seconds old.
 func (p *Peers) Silent(ctx context.Context, ids []string) []string {
 	silent := make([]string, len(ids))
 	var asking sync.WaitGroup

@@ -91,7 +91,7 @@ func (p *Peers) AskNumber(ctx context.Context, id string, kind transport.Kind, s
 	}
 	number, size := binary.Uvarint(reply)
 	if size <= 0 {
-		return 0, fmt.Errorf("node %s: a damaged answer", id)
+		return 0, fmt.Errorf("node %s sent a malformed answer", id)
 	}
 	return number, nil
 }

@@ -33,7 +33,7 @@ import (
 // Addresses are where a node is reached.
 type Addresses struct{ ID, HTTP, Peer, Gossip string }
 
-// Local is the rest of this node.
+// Local is what [Peers] needs from the other parts of this node.
 type Local interface {
 	// Report returns what the node says of its groups and its health. [Peers] adds who it is.
 	Report() Report
@@ -65,7 +65,8 @@ type Options struct {
 	Local    Local
 }
 
-// Peers is what this node knows of the others, and its way to them. Its methods may be called from any goroutine.
+// Peers keeps what this node knows of the other nodes, and sends requests to them. Its methods may be called from any
+// goroutine.
 type Peers struct {
 	Options
 	Transport *transport.Transport // the peer port

@@ -33,7 +33,7 @@ func (p *Peers) DetourFindings() []finding.Finding {
 		return nil
 	}
 	slices.Sort(detours)
-	return []finding.Finding{finding.New(finding.LinkDown, "it reaches %s", strings.Join(detours, ", and ")).On(p.Self.ID)}
+	return []finding.Finding{finding.New(finding.LinkDown, "the node can reach %s", strings.Join(detours, ", and ")).On(p.Self.ID)}
 }
 
 // IdentifyJoiner is [Peers.Identify] for a node that wants to join. No tunnel leads to it before it is

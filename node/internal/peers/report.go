@@ -95,7 +95,8 @@ type GroupReport struct {
 	Unconfirmed time.Duration `json:"unconfirmed,omitempty"`
 }
 
-// IsCurrent reports whether the report is from a shard's leader that others may measure themselves against.
+// IsCurrent reports whether the report is from a shard's leader that has caught up, so that other replicas can measure
+// their lag against it.
 func (g GroupReport) IsCurrent() bool {
 	return g.Role == raftgroup.Leader && g.Settled && g.Replica != nil && !g.Behind
 }

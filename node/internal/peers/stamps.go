@@ -40,7 +40,7 @@ func (p *Peers) noteStamp(id string, s datadir.Stamp) {
 	}
 }
 
-// HasMet reports whether a node has told this process what it has seen of it, if anything.
+// HasMet reports whether another node has told this process which stamp of this node's data directory it has seen, if any.
 func (p *Peers) HasMet(id string) bool {
 	_, met := p.met.Load(id)
 	return met
@@ -60,8 +60,8 @@ func (p *Peers) checkStamp(by string, seen datadir.Stamp) error {
 		return nil
 	}
 	if p.Dir.CaughtUpAfter(seen) { // its votes have done what harm they could, and now it has what its leaders have
-		f := finding.New(finding.WritesLost, "it has started from an older copy of its data directory, and has voted before node %s could tell it so. "+
-			"Writes that it had confirmed may be lost", by).On(p.Self.ID).At(time.Now().Unix())
+		f := finding.New(finding.WritesLost, "the node has started from an older copy of its data directory, and voted before node %s could tell it that the copy is outdated. "+
+			"Writes that the node had confirmed may be lost", by).On(p.Self.ID).At(time.Now().Unix())
 		f = f.Advise(`see "Acknowledged writes are lost" in docs/RECOVERY.md`)
 		if p.setBack.CompareAndSwap(nil, &f) {
 			p.Logger.Error(f.Message)
@@ -70,7 +70,7 @@ func (p *Peers) checkStamp(by string, seen datadir.Stamp) error {
 	}
 	err := p.Dir.SetBack(seen, by, ClusterGroup)
 	if err == nil && p.Life.State().IsRegistered() { // its groups may be open
-		err = fmt.Errorf("%s: start the node again, and it gets its data from the others", p.Dir.Bars()[ClusterGroup].Why)
+		err = fmt.Errorf("%s: start the node again, so that it copies its data from the other nodes", p.Dir.Bars()[ClusterGroup].Why)
 	}
 	if err != nil {
 		p.Fatal(err)
@@ -78,7 +78,8 @@ func (p *Peers) checkStamp(by string, seen datadir.Stamp) error {
 	return err
 }
 
-// SetBackFindings says that this node has taken part with an older copy of its disk, if this process was told so.
+// SetBackFindings returns a finding if this process has learned that the node voted while running from an older copy of
+// its data directory.
 func (p *Peers) SetBackFindings() []finding.Finding {
 	if f := p.setBack.Load(); f != nil {
 		return []finding.Finding{*f}

@@ -94,7 +94,7 @@ const Version070 = 20
 // firstInDocument is the first version that [cluster.State.Version] can have.
 const firstInDocument = VersionSaved
 
-// InForce reports whether the cluster may use what a version brings. It is the one way to ask that.
+// InForce reports whether the cluster may use the features of a protocol version. All code must ask through InForce.
 //
 // The document's version decides, so the answer needs no other node and never turns back. A cluster of release 0.3.0 or
 // earlier has no such version, and older evidence stands in for it.
@@ -112,7 +112,8 @@ func (p *Peers) InForce(version int) bool {
 	return p.LowestVersion() >= version
 }
 
-// Require returns a *NotApplied that says what a version waits for, unless that version is [Peers.InForce].
+// Require returns nil if a protocol version is [Peers.InForce], and otherwise a *NotApplied that says what the cluster is
+// waiting for.
 func (p *Peers) Require(version int) error {
 	if p.InForce(version) {
 		return nil
@@ -188,13 +189,13 @@ func versionBesideSettings(s *cluster.State) int {
 	return 1
 }
 
-// Has reports whether another node has said lately that it has a version.
+// Has reports whether another node has recently reported that it supports a protocol version.
 func (p *Peers) Has(id string, version int) bool {
 	r, heard := p.Latest(id)
 	return heard && r.Understands() >= version
 }
 
-// AllHave returns a *NotApplied unless every node says that it has a version.
+// AllHave returns a *NotApplied unless every node reports that it supports a protocol version.
 func (p *Peers) AllHave(version int) error {
 	for _, id := range p.Document.Newest().NodeIDs() {
 		if id == p.Self.ID {
@@ -202,9 +203,9 @@ func (p *Peers) AllHave(version int) error {
 		}
 		switch r, heard := p.Latest(id); {
 		case !heard:
-			return &fault.NotApplied{Reason: fmt.Sprintf("node %s does not answer, and may run an older program that does not know this: bring it back first", id), RetryAfter: ReportFreshFor}
+			return &fault.NotApplied{Reason: fmt.Sprintf("node %s does not answer, and may run an older release that does not support this request: bring it back first", id), RetryAfter: ReportFreshFor}
 		case r.Understands() < version:
-			return &fault.NotApplied{Reason: fmt.Sprintf("node %s runs an older program that does not know this: upgrade it first", id), RetryAfter: ReportFreshFor}
+			return &fault.NotApplied{Reason: fmt.Sprintf("node %s runs an older release that does not support this request: upgrade it first", id), RetryAfter: ReportFreshFor}
 		}
 	}
 	return nil

@@ -20,8 +20,8 @@ func TestTheClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 		"all are upgraded":            {map[string]int{"n2": Version, "n3": Version}, false, Version, ""},
 		"the others are newer":        {map[string]int{"n2": Version + 1, "n3": Version + 1}, false, Version, ""},
 		"one has just the version":    {map[string]int{"n2": VersionPurges, "n3": Version}, false, VersionPurges, ""},
-		"one is older":                {map[string]int{"n2": Version, "n3": VersionPurges - 1}, false, VersionPurges - 1, "n3 runs an older program"},
-		"one reports no version":      {map[string]int{"n2": 0, "n3": Version}, false, 1, "n2 runs an older program"},
+		"one is older":                {map[string]int{"n2": Version, "n3": VersionPurges - 1}, false, VersionPurges - 1, "n3 runs an older release"},
+		"one reports no version":      {map[string]int{"n2": 0, "n3": Version}, false, 1, "n2 runs an older release"},
 		"one is not heard":            {map[string]int{"n3": Version}, false, 1, "n2 does not answer"},
 		"the document vouches for it": {map[string]int{"n3": Version}, true, VersionPlacement, "n2 does not answer"},
 	} {
@@ -83,7 +83,7 @@ func TestWhenAVersionIsInForce(t *testing.T) {
 		refusal  string
 	}{
 		"the document has it":              {func(s *cluster.State) { s.Version = Version }, 0, Version, ""},
-		"the document has an earlier one":  {func(s *cluster.State) { s.Version = Version060 }, Version060, Version070, "runs an older program"},
+		"the document has an earlier one":  {func(s *cluster.State) { s.Version = Version060 }, Version060, Version070, "runs an older release"},
 		"only the reports have it":         {func(*cluster.State) {}, Version, Version, "not noted yet"},
 		"reports do for an early version":  {func(*cluster.State) {}, VersionPurges, VersionPurges, ""},
 		"but not while nodes are away":     {func(*cluster.State) {}, 0, VersionPurges, "does not answer"},

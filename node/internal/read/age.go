@@ -14,8 +14,8 @@ type ageCache struct {
 	reuseUntil atomic.Int64 // for an asOf that is old
 }
 
-// Age returns the age of the shard that is oldest on this node. One look at the shards serves all reads until the age is a
-// second, and at least for ageReuse.
+// Age returns the age of this node's most outdated shard. The result is cached for all reads until the age reaches a
+// second, and for at least ageReuse.
 func (rd *Reader) Age(now time.Time) time.Duration {
 	at := now.Sub(rd.Started)
 	if age := at - time.Duration(rd.age.asOf.Load()); age < time.Second || at < time.Duration(rd.age.reuseUntil.Load()) {

@@ -157,7 +157,7 @@ func noReadIndex(s *shards.Shard, err error) string {
 	return fmt.Sprintf("shard %d: %v (%s)", s.Number, err, s.Advice())
 }
 
-// Latest returns, by shard, an entry that includes all that is committed now.
+// Latest returns, for each shard, a log index that includes every write that is committed now.
 func (rd *Reader) Latest() ([]uint64, error) { return rd.await(Freshness{Linearizable: true}) }
 
 func notLinearizable(why string) error {

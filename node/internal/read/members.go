@@ -20,8 +20,8 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot will do. However
-// old it is, memory checks them as a linearizable read would.
+// Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot is fresh enough.
+// However old the snapshot is, the users are checked against the cluster's memory, as in a linearizable read.
 func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query, notice Notice) (*memberlists.List, error) {
 	if rd.MemberLists == nil {
 		return nil, errNoCopy

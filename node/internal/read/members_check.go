@@ -25,7 +25,7 @@ type listCheck struct {
 	version []write.ShardIndex
 }
 
-// Notice is told of segments in which a list has found PostgreSQL wrong.
+// Notice is a callback that gets the segments in which a member list has found PostgreSQL to differ from the cluster.
 type Notice func(ctx context.Context, titles []string)
 
 func (l *listCheck) isUpgraded() bool {

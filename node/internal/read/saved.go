@@ -15,7 +15,8 @@ import (
 // failedWorkMax is the most that is put down for a scan that fails. It does not tell its work, and may have only waited.
 const failedWorkMax = 2 * time.Second
 
-// Passes count the audiences of one catalog again and again, for one goroutine.
+// Passes keeps the state between repeated counts of one catalog's saved audiences: see [Reader.Pass]. Only one goroutine
+// may use it.
 type Passes struct {
 	Catalog *saved.Catalog
 	shards  map[uint32]audience.Pass // what was last found in each
@@ -30,8 +31,8 @@ type Work struct {
 	Busiest time.Duration // of one node
 }
 
-// Pass counts all audiences by a linearizable read at the instant now. It scans only the shards that have changed since
-// the last pass, and says for how long.
+// Pass counts all saved audiences by a linearizable read at the instant now. It scans only the shards that have changed
+// since the last pass, and returns the processor time that the scans took.
 func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Counts, worked Work, _ error) {
 	least, err := rd.await(Freshness{Linearizable: true})
 	if err != nil {

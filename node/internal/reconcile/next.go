@@ -112,7 +112,8 @@ func (v View) IsDone(want Want) bool {
 	})
 }
 
-// SuccessorsFollow reports whether all arriving replicas have caught up. Until then no other loses its vote or its data.
+// SuccessorsFollow reports whether all arriving replicas have caught up. Until then, no existing replica may lose its vote
+// or its data.
 func (v View) SuccessorsFollow(want Want) bool {
 	return !slices.ContainsFunc(want.Arriving, func(id string) bool {
 		s, _ := v.server(id)

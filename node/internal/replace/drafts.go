@@ -47,7 +47,7 @@ func (rp *Replacer) TidyDrafts(ctx context.Context) {
 		for title := range sizes {
 			if isSpent(state, title) {
 				_, _, err := rp.Shards.WriteEverywhere(ctx, fsm.Record{Op: fsm.OpEmpty, Segment: []byte(title)})
-				rp.Logger.Info("emptying a draft that a late write has made again", "segment", title, "err", err)
+				rp.Logger.Info("emptying a temporary segment that a late write has created again", "segment", title, "err", err)
 			}
 		}
 		left := idle.look(sizes, time.Now())
@@ -55,7 +55,7 @@ func (rp *Replacer) TidyDrafts(ctx context.Context) {
 		for title, grown := range idle {
 			if time.Since(grown.at) > draftKeptMax && draft.OwnerOf(title) == draft.Import {
 				_, _, err := rp.Empty(ctx, title)
-				rp.Logger.Warn("emptying a draft that an import has left", "segment", title, "err", err)
+				rp.Logger.Warn("emptying a temporary segment that an import has left behind", "segment", title, "err", err)
 			}
 		}
 	})

@@ -94,7 +94,7 @@ func (rp *Replacer) emptyOrphans(ctx context.Context, last, next suspects) {
 			next.since[title] = since
 		default:
 			_, _, err := rp.Empty(ctx, title)
-			rp.Logger.Info("emptying a draft that only PostgreSQL has", "segment", title, "err", err)
+			rp.Logger.Info("emptying a temporary segment that only PostgreSQL has", "segment", title, "err", err)
 			delete(next.since, title)
 		}
 	}

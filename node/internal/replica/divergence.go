@@ -116,7 +116,7 @@ func (r *Replica) judgeDigests() {
 	wait.Every(r.ctx, peers.ReportEvery, func() {
 		v, index := r.digests.judge(r.Self, r.Group.Voters())
 		if v == wrong || r.Group.Loss() != nil {
-			r.giveUp("its state at index %d was not that of a majority", index)
+			r.giveUp("the replica's state at index %d differed from the state of a majority of the replicas", index)
 			return
 		}
 		switch was := r.disputed.Swap(v == disputed); {
@@ -130,7 +130,7 @@ func (r *Replica) judgeDigests() {
 
 // DisputedReason completes "shard 0 …" while [Replica.CheckUndisputed] fails.
 const DisputedReason = "has replicas that differ, and no majority that agrees: it takes no writes. Start the nodes that are missing; " +
-	"if none is, let those with wrong counts leave, remove their data directories, and let them join anew"
+	"if all nodes are running, let the nodes with wrong counts leave, remove their data directories, and let them join anew"
 
 // CheckUndisputed returns a *fault.NotApplied while the shard's replicas differ, and no majority agrees.
 func (r *Replica) CheckUndisputed() error {

@@ -44,10 +44,10 @@ type Env struct {
 	gate write.ByLane[write.Gate]
 }
 
-// Duty runs until its context ends with the leadership.
+// Duty is a task that runs on a leader. Its context ends when the leadership does.
 type Duty func(context.Context, *Replica)
 
-// Cluster is the way to the cluster group's leader: a *topology.Topology.
+// Cluster sends requests to the cluster group's leader. *topology.Topology implements it.
 type Cluster interface {
 	// Propose has a command committed, and waits until this node has stored the document with it.
 	Propose(context.Context, cluster.Command) error

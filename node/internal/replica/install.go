@@ -24,7 +24,7 @@ func (m replicaMachine) Restore(snapshot io.ReadCloser) error {
 	case err == nil:
 		m.installs.Add(1)
 	default:
-		m.damaged.Store(&groups.Damage{Group: groups.ShardName(m.Shard), What: fmt.Sprintf("it gave up its state for a snapshot, which then failed: %v", err)})
+		m.damaged.Store(&groups.Damage{Group: groups.ShardName(m.Shard), What: fmt.Sprintf("the replica discarded its state to install a snapshot, and the installation failed: %v", err)})
 		m.stop()
 	}
 	return err
@@ -39,8 +39,8 @@ func (r *Replica) vacate() {
 	}
 }
 
-// Installs returns a number that grows when the replica frees its memberships, and again when it has a snapshot's. What
-// was read of users holds only if the number was even before, and is the same afterwards.
+// Installs returns a counter that grows when the replica frees its memberships to install a snapshot, and again when the
+// snapshot is installed. A read of users is valid only if the counter was even before the read, and is unchanged after it.
 func (r *Replica) Installs() uint64 { return r.installs.Load() }
 
 func (r *Replica) isVacant() bool { return r.installs.Load()%2 == 1 }

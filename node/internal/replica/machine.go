@@ -23,7 +23,8 @@ const (
 	floodBytesMin = 64 << 20
 )
 
-// NewMachine returns an empty machine that keeps so many bytes of its outbox in memory; 0: all.
+// NewMachine returns an empty state machine for a shard. bytes is how much of the outbox it keeps in memory; 0 means all
+// of it.
 func NewMachine(birth cluster.Birth, shard uint32, spoolDir string, bytes int64) (*fsm.Machine, error) {
 	config := fsm.Config{
 		Shard: shard, HashKey: [16]byte(birth.HashKey), BucketSeconds: birth.BucketSeconds, Born: birth.At,

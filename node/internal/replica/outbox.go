@@ -82,8 +82,8 @@ func (o *Outbox) fill(ctx context.Context, b fsm.OutboxBatch, index uint64, rows
 // everything.
 func (o *Outbox) Acked() uint64 { return o.of.Machine.OutboxAcked() }
 
-// Reach returns the index that PostgreSQL's cursor cannot be beyond, if it is from this log.
-// It fails once another node leads.
+// Reach returns the highest index that PostgreSQL's cursor can have, if the cursor comes from this shard's log. It fails
+// once another node leads the shard.
 func (o *Outbox) Reach(ctx context.Context) (uint64, error) {
 	index, err := o.of.ReadIndex(ctx)
 	if err == nil {
@@ -107,7 +107,7 @@ func (o *Outbox) Ancestors() []cluster.Ancestor {
 // Resynced returns [cluster.State.NotedResync] for this shard.
 func (o *Outbox) Resynced() uint64 { return o.of.Document.Newest().NotedResync(o.of.Shard) }
 
-// FailsAt notes at which segment's emptying or replacement the copy fails; "": at none.
+// FailsAt records the segment whose emptying or replacement the copy fails to apply. "" clears the record.
 func (o *Outbox) FailsAt(title string) { o.of.failingSegment.Store(&title) }
 
 // TakesLargeLists reports whether [peers.VersionLargeLists] is in force.
@@ -124,7 +124,8 @@ func (o *Outbox) Owns(entry uint64, id []byte) bool {
 	return document.FirstShardOf(s.Birth, id) == first && o.of.Machine.Owned(entry, id)
 }
 
-// Parts returns n if this shard had one in n users at an entry. It is 0 until [peers.Version060] is in force.
+// Parts returns n such that this shard held 1/n of all users at a log entry. It returns 0 until [peers.Version060] is in
+// force.
 func (o *Outbox) Parts(entry uint64) uint64 {
 	if !o.of.Peers.InForce(peers.Version060) {
 		return 0
@@ -142,8 +143,8 @@ func (o *Outbox) Sync(ctx context.Context) error { return o.of.Cluster.Sync(ctx)
 // [fsm.Machine.OutboxAfter].
 func (o *Outbox) After() map[uint32]uint64 { return o.of.Machine.OutboxAfter() }
 
-// Overtaken notes that PostgreSQL has the entries up to index, except for the large segments that it is still emptying
-// or replacing. 0: there are none.
+// Overtaken records that PostgreSQL has the entries up to index, except for the large segments that it is still emptying
+// or replacing. An index of 0 means that there are no such segments.
 func (o *Outbox) Overtaken(index uint64) { o.of.overtaken.Store(index) }
 
 // Ack replicates that PostgreSQL has everything up to index.

@@ -67,7 +67,7 @@ func (p *progress) asOf(applied uint64) (at time.Time, lacks bool) {
 	return p.reached, len(p.ahead) > 0
 }
 
-// Age returns how long ago this replica last had all that was committed, at most.
+// Age returns an upper bound of how long ago this replica last had all committed writes.
 func (r *Replica) Age() time.Duration {
 	at, _ := r.asOf()
 	return time.Since(at)

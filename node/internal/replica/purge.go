@@ -41,8 +41,8 @@ func (p purgeSchedule) part(n int64) time.Duration {
 	return time.Duration(p) * time.Second / time.Duration(n)
 }
 
-// CopyMax returns for how long a copy of the state that is made now may be kept. Its window is up to a third of the
-// deadline old already.
+// CopyMax returns for how long a copy of the state that is made now may be kept, so that erased users are still purged by
+// the deadline. It allows for user IDs in the state that are already up to a third of the deadline old.
 func (r *Replica) CopyMax() time.Duration { return 3 * r.purgeSchedule().part(5) }
 
 // purges is how far back the IDs in a replica's files go.

@@ -14,14 +14,14 @@ import (
 func (r *Replica) ReadIndex(ctx context.Context) (uint64, error) {
 	term := r.settled.Load()
 	if term == 0 || term != r.Group.Term() {
-		return 0, errors.New("this node does not lead")
+		return 0, errors.New("this node does not lead the shard")
 	}
 	index, err := r.Group.LastCommand(r.Machine.Index)
 	if err != nil {
 		return 0, err
 	}
 	if err := r.ConfirmTerm(ctx, term); err != nil {
-		return 0, fmt.Errorf("not sure to lead: %w", err)
+		return 0, fmt.Errorf("this node could not confirm that it still leads the shard: %w", err)
 	}
 	return index, nil
 }
@@ -41,7 +41,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 		go func() {
 			theirs, err := r.askTerm(ctx, id)
 			if err == nil && theirs != term {
-				err = fmt.Errorf("node %s is in term %d, this is %d", id, theirs, term)
+				err = fmt.Errorf("node %s is in term %d, but this node leads in term %d", id, theirs, term)
 			}
 			answers <- err
 		}()
@@ -50,7 +50,7 @@ func (r *Replica) ConfirmTerm(ctx context.Context, term uint64) error {
 	majority := len(voters)/2 + 1
 	for agreed := 0; agreed < majority; {
 		if len(refusals) > len(voters)-majority {
-			return fmt.Errorf("no majority of %d voters agrees: %w", len(voters), errors.Join(refusals...))
+			return fmt.Errorf("no majority of %d voters agrees on the current term: %w", len(voters), errors.Join(refusals...))
 		}
 		if err := <-answers; err != nil {
 			refusals = append(refusals, err)

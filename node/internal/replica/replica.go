@@ -90,7 +90,7 @@ type Replica struct {
 	closed  sync.Once
 }
 
-// Start says with what a replica begins. The zero value is what the disk has.
+// Start is the state with which a replica is opened. The zero value means the state on disk.
 type Start struct {
 	Seed   *fsm.Machine // the machine that the group was seeded from just now
 	AsOf   time.Time    // the seed has every write from before then, so the replica serves at once; zero: not known
@@ -146,7 +146,7 @@ func (r *Replica) firstVoters() (ids []string) {
 	return ids
 }
 
-// Run takes part in the shard until ctx ends, or the replica stops. It must be whole.
+// Run takes part in the shard until ctx ends, or the replica stops. The replica must not be damaged.
 func (r *Replica) Run(ctx context.Context) {
 	defer context.AfterFunc(ctx, r.stop)()
 	var parts sync.WaitGroup
@@ -189,8 +189,8 @@ func (r *Replica) giveUp(format string, args ...any) {
 	r.stop()
 }
 
-// Keep notes the latest revision seen that places this replica here. Its leader gives it a vote only when that
-// includes the move: see [reconcile.Server].
+// Keep records the latest revision of the cluster's document that is known to place this replica on this node. The shard's
+// leader gives the replica a vote only once that revision includes the replica's move: see [reconcile.Server].
 func (r *Replica) Keep(revision uint64) { r.kept.Store(revision) }
 
 func (r *Replica) birth() *cluster.Birth { return r.Document.Stored().Birth }

@@ -60,7 +60,7 @@ func (r *Replica) replicateSettings(ctx context.Context) bool {
 	have, want := r.Machine.Stats().Settings, shardSettings(r.Document.Newest(), splits)
 	if needsRevision(have, want, splits) {
 		if err := r.Cluster.Propose(ctx, cluster.NextRevision()); err != nil {
-			r.logger.Debug("the outbox keeps its limits for now", "err", err)
+			r.logger.Debug("the outbox's new limits could not be applied yet", "err", err)
 		}
 		return true // until the next document
 	}

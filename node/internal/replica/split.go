@@ -33,8 +33,9 @@ func (r *Replica) proposeSplits(ctx context.Context) {
 	}
 }
 
-// BeginSplit notes that the entry which is being applied is a split. It returns a moment before which the replica has
-// every write, or zero if it answers no reads. It also hands over the draft of the child, if there is one.
+// BeginSplit records that the entry which is being applied is a split. It returns a time before which the replica has
+// every write, or zero if the replica answers no reads. It also hands over the child shard's [groups.Draft], if there is
+// one.
 func (r *Replica) BeginSplit() (asOf time.Time, _ *groups.Draft) {
 	r.halving.Store(true)
 	if r.answers.Load() {

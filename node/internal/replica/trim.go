@@ -38,7 +38,7 @@ func (r *Replica) allowPurges(ctx context.Context) {
 			_, err = r.Group.Apply(ctx, fsm.AppendBatchHeader(nil, now))
 		}
 		if err != nil {
-			r.logger.Debug("a purge has to wait", "err", err)
+			r.logger.Debug("a purge of old user IDs has to wait", "err", err)
 		}
 	})
 }

@@ -10,8 +10,8 @@ import (
 	"headcount/node/internal/replica"
 )
 
-// Born returns the core, or why there is none that may serve: what a node that has
-// left the cluster holds grows old.
+// Born returns the present [Core], or an error if this node may not serve: it is not in a cluster yet, or it has left the
+// cluster and its data is no longer updated.
 func (set *Set) Born() (*Core, error) {
 	c := set.Core()
 	if c == nil {
@@ -60,7 +60,7 @@ func (s *Shard) Behind() error {
 	case set.caughtUp.Load() && set.Document.Newest().IsPlaced():
 		return nil // a read waits for counts that a split or a move has left this node without for a moment
 	case s.Counts() == nil && s.Health.IsDown():
-		return &fault.Behind{Reason: fmt.Sprintf("shard %d has no leader, and this node has no earlier state of it: %s", s.Number, s.Advice())}
+		return &fault.Behind{Reason: fmt.Sprintf("shard %d has no leader, and this node has no earlier counts of that shard: %s", s.Number, s.Advice())}
 	case s.Counts() == nil:
 		return &fault.Behind{Reason: fmt.Sprintf("this node is catching up with shard %d: ask another node", s.Number)}
 	}

@@ -22,8 +22,8 @@ type Core struct {
 	Outdated chan struct{}   // closed when another has taken its place
 }
 
-// Renew makes a core of the stored document, so that no restart goes back behind what was done by it. It
-// starts the shards that are new.
+// Renew builds a new [Core] from the stored document, and starts the shards that are new. It uses the document on disk, so
+// that a restart never returns to a document older than one that requests were routed by.
 func (set *Set) Renew() {
 	set.Renewing.Lock()
 	defer set.Renewing.Unlock()
@@ -92,7 +92,8 @@ func (c *Core) descend(number int, position fsm.Position) *Shard {
 // Established lists the shards but for a child whose split is under way.
 func (c *Core) Established() []*Shard { return c.Shards[:document.Established(c.Document)] }
 
-// Answerer returns the shard that answers for the users of this one: its parent, until this node has its counts.
+// Answerer returns the shard that answers for the users of s. That is s itself, or its parent while s is the child of a
+// split and this node does not have its counts yet.
 func (c *Core) Answerer(s *Shard) *Shard {
 	if split, ok := c.Document.Splitting(); ok && split.Child == int(s.Number) && s.Counts() == nil {
 		return c.Shards[split.Parent]
@@ -132,7 +133,7 @@ func (set *Set) SyncDocument(ctx context.Context) error {
 func (set *Set) AwaitRouting(ctx context.Context) error {
 	stored := set.Document.Stored().Revision
 	if set.Await(ctx, func(c *Core) bool { return c.Document.Revision >= stored }) == nil {
-		return &fault.Unknown{Reason: "this node does not have the latest document yet"}
+		return &fault.Unknown{Reason: "this node has not received the cluster's latest state yet"}
 	}
 	return nil
 }

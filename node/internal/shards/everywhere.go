@@ -44,7 +44,7 @@ func (set *Set) WriteEverywhere(ctx context.Context, records ...fsm.Record) (sta
 		}
 	}
 	if refusal, ok := errors.AsType[*fault.NotApplied](err); ok && len(version) > 0 {
-		err = &fault.Unknown{Reason: fmt.Sprintf("%d of %d shards have done it; repeat it to be sure of all: %s", len(version)/len(records), len(set.Core().Shards), refusal.Reason)}
+		err = &fault.Unknown{Reason: fmt.Sprintf("%d of %d shards have applied the change; repeat the request so that all shards apply it: %s", len(version)/len(records), len(set.Core().Shards), refusal.Reason)}
 	}
 	return cmp.Or(status, fsm.Absent), version, err
 }

@@ -86,8 +86,8 @@ func (s *Shard) HasLeader() bool {
 	return exists
 }
 
-// CheckUp refuses a write at once if others have waited in vain for a leader. Writes that wait take up the
-// connections of clients, which have writes for other shards too.
+// CheckUp refuses a write at once if the shard has had no leader for longer than a write would wait. Waiting writes would
+// occupy the connections of clients, which have writes for other shards too.
 func (s *Shard) CheckUp() error {
 	down := s.Health.LeaderlessFor()
 	if down <= max(s.set.WriteTimeout, replica.AgeMax) || s.HasLeader() {

@@ -83,7 +83,8 @@ func (r *readRounds) run(ctx context.Context, ask func(context.Context) (uint64,
 	}
 }
 
-// ReadIndex returns the index that this moment stands for, or why the leader has told none until ctx ended.
+// ReadIndex returns a log index that includes every write acknowledged before the call. If the shard's leader gives none
+// before ctx ends, the error says why.
 func (s *Shard) ReadIndex(ctx context.Context) (uint64, error) { return s.reads.join(ctx) }
 
 // askReadIndex asks the shard's leader, whoever it is, as long as it leads.

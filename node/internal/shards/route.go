@@ -44,7 +44,7 @@ func (s *Shard) Requeue(ctx context.Context, records []fsm.Record) []write.Ticke
 		return !slices.ContainsFunc(records, func(r fsm.Record) bool { return c.ShardOf(r.ID) == s })
 	})
 	if c == nil {
-		unheard := &fault.NotApplied{Reason: fmt.Sprintf("shard %d has split, and this node has not heard how: ask another node", s.Number), RetryAfter: time.Second}
+		unheard := &fault.NotApplied{Reason: fmt.Sprintf("shard %d has split, and this node has not learned the new shards yet: ask another node", s.Number), RetryAfter: time.Second}
 		return slices.Repeat([]write.Ticket{write.Failed(unheard)}, len(records))
 	}
 	tickets := make([]write.Ticket, len(records))

@@ -18,8 +18,8 @@ import (
 	"headcount/node/internal/write"
 )
 
-// Shard is what every node has of a shard: the way of its writes to the leader, and its counts, from a replica
-// or from a mirror.
+// Shard is the part of a shard that every node has: the route for writes to the shard's leader, and the shard's counts,
+// from a replica or from a mirror.
 type Shard struct {
 	Number  uint32
 	set     *Set
@@ -122,7 +122,8 @@ func (s *Shard) Others() []string {
 	return ids
 }
 
-// Ranked returns [Shard.Others], and how many of the first are healthy, and neither arrive nor depart.
+// Ranked returns [Shard.Others], and how many nodes at the start of that list are healthy and have a replica that is
+// neither arriving nor departing.
 func (s *Shard) Ranked() (ids []string, healthy int) {
 	const leads, follows, unfit, slow, unheard = 0, 1, 2, 3, 4
 	set := s.set

@@ -18,8 +18,8 @@ const rateMin, rateMax = 4_000, 100_000
 
 const refreshEvery = 100 * time.Millisecond
 
-// Throttle tracks the bulk requests that the copy has not passed yet. It has no goroutine of its own. Any goroutine may use
-// it.
+// Throttle tracks the bulk requests whose writes have not been copied to PostgreSQL yet. It has no goroutine of its own.
+// Any goroutine may use it.
 type Throttle struct {
 	// LagMax returns the setting; 0: off.
 	LagMax func() time.Duration
@@ -33,8 +33,9 @@ type Throttle struct {
 	refreshed time.Time
 }
 
-// Add notes a request that was applied. Its sender should wait while isAhead, which is nil if it need not wait at all.
-// Only the requests before it count, so senders go on in the order of their arrival, and a lone request never waits.
+// Add records a request that was applied. The request's sender should wait while isAhead returns true; isAhead is nil if
+// the sender need not wait at all. Only earlier requests count, so senders continue in the order of their arrival, and a
+// lone request never waits.
 func (t *Throttle) Add(version []write.ShardIndex, additions int) (isAhead func() bool) {
 	if write.LaneFor(additions) == write.Small || t.LagMax() == 0 {
 		return nil

@@ -34,10 +34,10 @@ func (tp *Topology) join(ctx context.Context, id, address string) error {
 		return nil // asked before
 	}
 	if h.Incarnation != "" {
-		return fault.Refusedf("node %s has the data of a cluster, be it this one, which it has left: stop it, remove its data directory, and start it again", id)
+		return fault.Refusedf("node %s has the data of a cluster (possibly this cluster, if the node has left it): stop it, remove its data directory, and start it again", id)
 	}
 	if !tp.Peers.MayJoin(state, h.Version) {
-		return fault.Refusedf("node %s runs an older program, which cannot read this cluster's data: upgrade it first", id)
+		return fault.Refusedf("node %s runs an older release, which cannot read this cluster's data: upgrade it first", id)
 	}
 	if len(state.Nodes) >= cluster.NodesMax {
 		return fault.Refusedf("the cluster has %d nodes: no more are allowed", len(state.Nodes))
@@ -70,7 +70,7 @@ func (tp *Topology) leave(ctx context.Context, id string) error {
 	rest := slices.DeleteFunc(slices.Clone(voters), func(v string) bool { return v == id })
 	silent := tp.Peers.Silent(ctx, voters)
 	if len(rest) == 0 {
-		return fault.Refusedf("node %s is the last one that votes: without it the cluster is no more", id)
+		return fault.Refusedf("node %s is the last one that votes: the cluster cannot exist without it", id)
 	}
 	// To remove a node that is silent costs no vote.
 	if alive := len(rest) - len(silent); alive < len(rest)/2+1 && !slices.Contains(silent, id) {
@@ -87,7 +87,7 @@ func (tp *Topology) CheckMajority(ctx context.Context) error {
 	voters := tp.group().Voters()
 	if silent := tp.Peers.Silent(ctx, voters); 2*len(silent) >= len(voters) {
 		return &fault.NotApplied{RetryAfter: time.Second, Reason: fmt.Sprintf("there is no majority: no answer from %s. "+
-			"Start what is missing; if it is lost for good, see headcount recover", strings.Join(silent, ", "))}
+			"Start the missing nodes; if they are lost for good, see headcount recover", strings.Join(silent, ", "))}
 	}
 	return nil
 }

@@ -29,7 +29,7 @@ func TestWhoMayJoin(t *testing.T) {
 		}
 	}
 	of := func(version int) peers.Hello { return peers.Hello{ID: "new", Version: version} }
-	const older = "runs an older program"
+	const older = "runs an older release"
 	for name, c := range map[string]struct {
 		joiner  peers.Hello
 		changes []change

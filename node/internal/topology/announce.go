@@ -68,7 +68,7 @@ func (tp *Topology) announce(ctx context.Context) (removed bool) {
 			if errors.As(err, &notFound) {
 				unknown.Store(true)
 			} else if err != nil {
-				tp.Logger.Debug("addresses not updated yet", "by", address, "err", err)
+				tp.Logger.Debug("the cluster has not recorded this node's addresses yet", "by", address, "err", err)
 			}
 		})
 	}

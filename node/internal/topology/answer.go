@@ -24,7 +24,7 @@ func (tp *Topology) answer(kind transport.Kind) transport.Handler {
 			return nil, fmt.Errorf("membership request: %w", err)
 		}
 		if birth := tp.Document.Newest().Birth; birth != nil && r.Incarnation != "" && r.Incarnation != birth.Incarnation {
-			return nil, errors.New("this node is in another cluster of that name")
+			return nil, errors.New("this node is in another cluster that has the same name")
 		}
 		if kind == peers.KindUpdate && r.Node != nil && r.Process != "" && !r.PassedOn {
 			if err := tp.Peers.CheckMoved(ctx, *r.Node, r.Process); err != nil {
@@ -62,7 +62,7 @@ func (tp *Topology) answer(kind transport.Kind) transport.Handler {
 func (tp *Topology) passOn(ctx context.Context, kind transport.Kind, r request) ([]byte, error) {
 	leader, _ := tp.group().Leader()
 	if leader == "" || leader == tp.Self.ID || r.PassedOn {
-		return nil, errors.New("the cluster group has no leader that is known here")
+		return nil, errors.New("this node knows of no leader of the cluster group")
 	}
 	r.PassedOn = true
 	payload, err := json.Marshal(r)

@@ -71,7 +71,7 @@ func (tp *Topology) waitsForFounders(hellos []peers.Hello, errs []error) (why st
 			return fmt.Sprintf("refused: node %s is in a cluster that knows this node's id with another data directory. "+
 				"Was the disk lost? Let %s leave the cluster (headcount leave --force), then join", h.ID, tp.Self.ID)
 		case h.Known == "" && tp.Dir.Share() != nil:
-			return fmt.Sprintf("node %s is in a cluster, and this node has a share of a backup. If %[1]s was restored without --spread, "+
+			return fmt.Sprintf("node %s is in a cluster, and this node was restored with --spread to create a new one. If %[1]s was restored without --spread, "+
 				"stop it, empty its data directory, and repeat its restore. To add this node to that cluster, remove its data directory and join", h.ID)
 		case h.Known == "":
 			return fmt.Sprintf("node %s is in a cluster that does not know this node: start it with --join %s, or POST /cluster/join there", h.ID, h.Peer)

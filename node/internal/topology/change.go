@@ -54,7 +54,7 @@ func (tp *Topology) Leave(ctx context.Context, id string) error {
 		case <-changed:
 		case <-time.After(peers.ReportEvery): // Raft may never tell a node that its own removal is committed: see keepAddresses
 		case <-ctx.Done():
-			return &fault.Unknown{Reason: fmt.Sprintf("node %s is leaving, but is not out after %v: see /cluster", id, leaveTimeout)}
+			return &fault.Unknown{Reason: fmt.Sprintf("node %s is leaving, but is still in the cluster after %v: see /cluster", id, leaveTimeout)}
 		}
 	}
 }
@@ -87,8 +87,8 @@ func (tp *Topology) Propose(ctx context.Context, c cluster.Command) error {
 	return tp.toLeader(ctx, peers.KindCommand, request{Command: &c})
 }
 
-// Sync waits until this node has stored all that the cluster group has committed. It does nothing while
-// older programs may lead that.
+// Sync waits until this node has stored all that the cluster group has committed. It does nothing while a node of an older
+// release may lead the cluster group.
 func (tp *Topology) Sync(ctx context.Context) error {
 	if !tp.Peers.InForce(peers.VersionPlacement) {
 		return nil
@@ -98,12 +98,12 @@ func (tp *Topology) Sync(ctx context.Context) error {
 	return tp.toLeader(ctx, peers.KindCommand, request{})
 }
 
-// Set has a replicated setting changed, and waits until this node has stored that.
+// Set changes a replicated setting through the cluster group's leader, and waits until this node has stored the change.
 func (tp *Topology) Set(ctx context.Context, s cluster.Setting) error {
 	return tp.toLeader(ctx, peers.KindSet, request{Set: &s})
 }
 
-// BeginReplacement has the replacement of a segment written to the document.
+// BeginReplacement records the replacement of a segment in the cluster's document.
 func (tp *Topology) BeginReplacement(ctx context.Context, r cluster.Replacement) error {
 	return tp.toLeader(ctx, peers.KindReplace, request{Replace: &r})
 }

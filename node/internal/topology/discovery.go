@@ -17,7 +17,7 @@ const (
 	gossipEvery   = 2 * time.Second
 )
 
-const hasLeft = "it has left the cluster: to join again, remove its data directory"
+const hasLeft = "this node has left the cluster: to join again, remove its data directory"
 
 // enterCluster brings this node into its cluster: a node with data waits for the cluster group's
 // log; one without asks for admission, or takes part in the bootstrap of a new cluster. Then it
@@ -36,7 +36,7 @@ func (tp *Topology) enterCluster(ctx context.Context) {
 			if tp.Document.Applied().Birth != nil {
 				tp.setOutside(hasLeft)
 			} else if !tp.announce(ctx) {
-				tp.setOutside("it waits for the cluster group's leader")
+				tp.setOutside("this node is waiting for the cluster group's leader")
 			} else if tp.Document.Stored() == nil { // so it has named no incarnation, and another cluster may have answered
 				tp.setOutside(hasLeft)
 				wait.Pause(ctx, time.Minute) // each question is an entry in the cluster's log
@@ -77,7 +77,7 @@ func (tp *Topology) askToJoin(ctx context.Context) {
 		err = errors.New(isHTTPPort)
 	}
 	if err != nil {
-		tp.setOutside(fmt.Sprintf("%s did not admit it: %v", tp.JoinAt, err))
+		tp.setOutside(fmt.Sprintf("%s did not admit this node: %v", tp.JoinAt, err))
 		return
 	}
 	tp.setOutside("this node was admitted, and waits for the cluster's state from the leader")

@@ -18,8 +18,8 @@ func (tp *Topology) invited() []peers.Addresses {
 	return slices.DeleteFunc(slices.Clone(tp.Founders), func(f peers.Addresses) bool { return !tp.Dir.Invites(f.ID) })
 }
 
-// CheckRivals fails if an invited node is in another cluster that was made from the same one as this node's.
-// Both would take writes, and only an operator knows which is wanted.
+// CheckRivals fails if an invited node is in another cluster that was restored or recovered from the same cluster as this
+// node's. Both clusters would take writes, and only an operator knows which one is wanted.
 func (tp *Topology) CheckRivals(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, peers.HelloTimeout)
 	defer cancel()

@@ -27,7 +27,7 @@ func (tp *Topology) place(ctx context.Context, heard map[string]time.Time) {
 	}
 	spreading := tp.split(ctx)
 	for _, move := range cluster.Plan(tp.Document.Applied(), load) {
-		tp.try(ctx, cluster.Command{Move: &move}, "a shard is to move", "move", move)
+		tp.try(ctx, cluster.Command{Move: &move}, "a replica of a shard will move to another node", "move", move)
 		failpoint.Reach(failpoint.MovePlanned, groups.ClusterName)
 	}
 	s := tp.Document.Applied()
@@ -67,9 +67,9 @@ func (tp *Topology) markSilent(ctx context.Context, heard map[string]time.Time) 
 		}
 		switch {
 		case node.Silent && alive:
-			tp.try(ctx, cluster.Command{MarkHeard: id}, "a silent node is back", "heard", id)
+			tp.try(ctx, cluster.Command{MarkHeard: id}, "a node that had stopped answering is back", "heard", id)
 		case !node.Silent && after > 0 && time.Since(heard[id]) > after:
-			tp.try(ctx, cluster.Command{MarkSilent: id}, "a node is silent: others get its replicas if they have room", "silent", id)
+			tp.try(ctx, cluster.Command{MarkSilent: id}, "a node has not answered for cluster.replace_after, so its replicas move to other nodes that have room", "silent", id)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 // leader. room is called only to explain a finding.
 func PlacementFindings(s *cluster.State, missing []string, leaderless []int, room func() cluster.Room) (found []finding.Finding) {
 	if 2*len(missing) >= len(s.Nodes) {
-		found = append(found, finding.New(finding.NoMajority, "without a majority of the nodes, nothing moves or splits, and no setting changes").
+		found = append(found, finding.New(finding.NoMajority, "without a majority of the nodes, no shard can move or split, and no setting can be changed").
 			Advise("start %s, or repair the network; if their data is lost, see headcount recover", strings.Join(missing, ", ")))
 	}
 	found = append(found, shardsDown(s, missing, leaderless)...)
@@ -40,7 +40,7 @@ func PlacementFindings(s *cluster.State, missing []string, leaderless []int, roo
 		found = append(found, f.Advise("if that was a mistake, run headcount set cluster.replicas %d; otherwise run headcount dismiss replicas-lowered", s.ReplicasBefore))
 	}
 	if crowded != nil {
-		found = append(found, finding.New(finding.ZoneCrowded, "shards %v would stop with one zone", crowded).In(crowded...))
+		found = append(found, finding.New(finding.ZoneCrowded, "shards %v would lose their majority if a single zone failed", crowded).In(crowded...))
 	}
 	return slices.Concat(found, idleNodes(s, room), drainedNodes(s))
 }
@@ -49,7 +49,7 @@ func PlacementFindings(s *cluster.State, missing []string, leaderless []int, roo
 func drainedNodes(s *cluster.State) (found []finding.Finding) {
 	for _, id := range s.NodeIDs() {
 		if s.Nodes[id].Drained {
-			found = append(found, finding.New(finding.NodeDrained, "it is drained, so it leads only what no other node can").On(id).
+			found = append(found, finding.New(finding.NodeDrained, "the node is drained, so it leads a shard only if no other node can").On(id).
 				Advise("when its maintenance is over, run headcount undrain %s", id))
 		}
 	}
@@ -65,11 +65,11 @@ func shardsDown(s *cluster.State, missing []string, leaderless []int) (found []f
 			lost, remedies = append(lost, number), append(remedies, whom)
 		}
 	}
-	const effect = "they take no writes, and their counts stand still"
+	const effect = "they take no writes, and their counts are not updated"
 	if lost != nil {
 		f := finding.New(finding.ShardDown, "shards %v have no majority: %s", lost, effect).In(lost...)
 		if r := s.Replacement; r != nil {
-			f = f.Also("; the replacement of segment %s by %s waits for them, and counts that include either fail until then", finding.Titles{r.Title}, finding.Titles{r.With})
+			f = f.Also("; the replacement of segment %s by %s waits for these shards, and counts that include either segment fail until then", finding.Titles{r.Title}, finding.Titles{r.With})
 		}
 		if len(slices.Compact(remedies)) > 1 {
 			remedies[0] = "start " + strings.Join(missing, ", ")
@@ -93,13 +93,13 @@ func replicasFew(s *cluster.State, few []int, load cluster.Load) finding.Finding
 		}
 		why := whyNotOn(id, few[0], load)
 		if why == "" {
-			return f.Advise("wait: node %s can take shard %d once that has a leader, and no other move or split is in the way", id, few[0])
+			return f.Advise("wait: node %s can take shard %d once the shard has a leader, and no other move or split is in the way", id, few[0])
 		}
 		reasons = append(reasons, why)
 	}
 	if reasons != nil {
 		f.Message += ", and " + strings.Join(reasons[:min(len(reasons), reasonsMax)], ", and ")
-		f = f.Advise("see that such a node runs and has as much memory as the others, add another, or empty segments")
+		f = f.Advise("make sure that one of the named nodes is running and has as much memory as the others, or add a node, or empty some segments")
 	}
 	return f
 }
@@ -110,7 +110,7 @@ func whyNotOn(id string, shard int, load cluster.Load) string {
 	case !answers:
 		return fmt.Sprintf("node %s does not answer", id)
 	case free < load.Bytes[shard]:
-		return fmt.Sprintf("node %s has room for %.1f MiB of memberships while shard %d takes %.1f", id, float64(max(free, 0))/(1<<20), shard, float64(load.Bytes[shard])/(1<<20))
+		return fmt.Sprintf("node %s has room for %.1f MiB of memberships while shard %d takes %.1f MiB", id, float64(max(free, 0))/(1<<20), shard, float64(load.Bytes[shard])/(1<<20))
 	}
 	return ""
 }
@@ -144,14 +144,14 @@ func idleNodes(s *cluster.State, room func() cluster.Room) []finding.Finding {
 		if _, answers := r.Free[id]; !answers || !isAtRest(s, r.Load) {
 			continue
 		}
-		why := cmp.Or(whyNotOn(id, smallest, r.Load), "a replica there would crowd its zone, or leave it short of memory")
+		why := cmp.Or(whyNotOn(id, smallest, r.Load), "a replica there would put too many of a shard's replicas in one zone, or leave the node short of memory")
 		return []finding.Finding{finding.New(finding.NodeIdle, "node %s holds no shard: %s", id, why).
 			Advise("give all nodes the same memory limit, and all zones the same number of nodes")}
 	}
 	return nil
 }
 
-// LostMajority says that a shard has no majority without some nodes, "" if it has.
+// LostMajority returns a message if the shard has no majority without the missing nodes, and otherwise "".
 func LostMajority(number int, shard cluster.Shard, missing []string) string {
 	whom := WhomToStart(shard, missing)
 	if whom == "" {

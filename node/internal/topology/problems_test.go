@@ -14,9 +14,9 @@ func TestPlacementProblems(t *testing.T) {
 	s.Settings.Replicas = 3
 	for _, test := range []struct{ voters, missing, want string }{
 		{"a1 b c", "a1", ""},
-		{"a1 b c", "a1 c", "shards [1] have no majority: they take no writes, and their counts stand still: start at least 1 of a1, c;"},
-		{"a1 b c", "a1 a2", "no setting changes: start a1, a2"},
-		{"a1 a2 c", "", "shards [1] would stop with one zone"},
+		{"a1 b c", "a1 c", "shards [1] have no majority: they take no writes, and their counts are not updated: start at least 1 of a1, c;"},
+		{"a1 b c", "a1 a2", "no setting can be changed: start a1, a2"},
+		{"a1 a2 c", "", "shards [1] would lose their majority if a single zone failed"},
 		{"a1", "", "shards [1] have fewer than 3"},
 	} {
 		s.Shards = []cluster.Shard{{Voters: []string{"a2", "b", "c"}}, {Voters: strings.Fields(test.voters)}}

@@ -79,7 +79,7 @@ func (tp *Topology) toLeader(ctx context.Context, kind transport.Kind, r request
 			if last == nil {
 				return &fault.NotApplied{Reason: "no leader of the cluster group answers: a majority of the nodes must be alive", RetryAfter: time.Second}
 			}
-			return &fault.Unknown{Reason: fmt.Sprintf("whoever leads the cluster group did not say whether the change was made: %v", last)}
+			return &fault.Unknown{Reason: fmt.Sprintf("the leader of the cluster group did not say whether the change was made: %v", last)}
 		}
 	}
 }
@@ -98,7 +98,7 @@ func (tp *Topology) send(ctx context.Context, call func(context.Context, []byte)
 		return fmt.Errorf("the leader's answer is damaged: %w", err)
 	}
 	if answer.Revision > 0 && !tp.Document.Until(ctx, func() bool { s := tp.Document.Stored(); return s == nil || s.Revision >= answer.Revision }) {
-		return errors.New("this node does not have the latest document yet")
+		return errors.New("this node has not received the cluster's latest state yet")
 	}
 	return answer.refusal()
 }

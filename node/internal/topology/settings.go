@@ -54,16 +54,16 @@ func (tp *Topology) settingsNotInForce() (keys []string) {
 // Findings say where this node's cluster.yml and the cluster differ.
 func (tp *Topology) Findings() (found []finding.Finding) {
 	if keys := tp.settingsNotInForce(); len(keys) > 0 {
-		found = append(found, finding.New(finding.SettingsDiffer, "its cluster.yml has other values than the cluster for %s", strings.Join(keys, ", ")).On(tp.Self.ID))
+		found = append(found, finding.New(finding.SettingsDiffer, "the node's cluster.yml differs from the cluster's settings in %s", strings.Join(keys, ", ")).On(tp.Self.ID))
 	}
 	if s := tp.Document.Newest(); s.Birth != nil {
 		if open := slices.DeleteFunc(tp.File().ProtectedSegments.All(), s.Settings.ProtectedSegments.Has); len(open) > 0 {
-			f := finding.New(finding.SegmentUnprotected, "its cluster.yml protects the segments %s, but the cluster does not, so they can be emptied or replaced", finding.Titles(open))
+			f := finding.New(finding.SegmentUnprotected, "the node's cluster.yml protects the segments %s, but the cluster does not, so they can be emptied or replaced", finding.Titles(open))
 			found = append(found, f.On(tp.Self.ID))
 		}
 	}
 	for _, f := range tp.invited() {
-		found = append(found, finding.New(finding.NodeNotJoined, "%s of cluster.yml has not joined yet", f.ID).On(f.ID))
+		found = append(found, finding.New(finding.NodeNotJoined, "node %s is listed in cluster.yml, but has not joined yet", f.ID).On(f.ID))
 	}
 	return found
 }

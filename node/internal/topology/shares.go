@@ -17,7 +17,7 @@ func (tp *Topology) CheckShare() error {
 		return nil
 	}
 	if share.Digest == "" {
-		return fmt.Errorf("the restore into %s has not finished: run headcount restore again, with --spread if it had that, or empty the directory to do without the backup", tp.Dir.Path)
+		return fmt.Errorf("the restore into %s has not finished: run headcount restore again, with --spread if the first attempt used that flag, or empty the directory to do without the backup", tp.Dir.Path)
 	}
 	if tp.JoinAt != "" {
 		tp.Logger.Warn("--join is ignored, because this node was restored with --spread, and creates a new cluster with the other restored nodes: remove the flag")

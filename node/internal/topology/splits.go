@@ -72,7 +72,7 @@ func (tp *Topology) split(ctx context.Context) (spreading bool) {
 	}
 	isDue := func(shards int) bool { return len(s.Shards) < shards && room.ForNextOf(s, shards) == nil }
 	if s.CanSplit(widest) && !room.Leaderless[widest] && slices.ContainsFunc(wanted, isDue) {
-		tp.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard is to split", "shard", widest)
+		tp.try(ctx, cluster.Command{Split: &cluster.Split{Parent: widest, Child: len(s.Shards)}}, "a shard will be split", "shard", widest)
 	}
 	return spreading
 }

@@ -37,7 +37,7 @@ import (
 	"headcount/transport"
 )
 
-// First is what a new cluster begins with, if this node creates it.
+// First is the initial configuration of a new cluster, if this node creates the cluster.
 type First struct {
 	Shards        int
 	Replicas      int // unless Settings say; 0: every node holds every shard

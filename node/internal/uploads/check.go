@@ -42,8 +42,9 @@ func (co *Coordinator) Progress(ctx context.Context, id upload.ID, title string)
 	return p, nil
 }
 
-// CheckReplace fails unless an upload can replace a segment, or has done so. sent is how many memberships its client has had
-// acknowledged. The shards have fewer only if all their disks were set back, of which they cannot know otherwise.
+// CheckReplace fails unless an upload can replace a segment, or has done so. sent is how many memberships were
+// acknowledged to the upload's client. The shards have fewer only if all their disks were reverted to an older state,
+// which the shards cannot detect in any other way.
 func (co *Coordinator) CheckReplace(ctx context.Context, id upload.ID, title string, sent uint64) (done bool, err error) {
 	switch p, err := co.Progress(ctx, id, title); {
 	case err != nil:

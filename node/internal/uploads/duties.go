@@ -118,7 +118,7 @@ func (co *Coordinator) Tidy(ctx context.Context, r *replica.Replica) {
 			searched, err = time.Now(), co.emptySpent(ctx, r)
 		}
 		if err != nil {
-			co.Logger.Debug("an upload is not removed yet", "shard", r.Shard, "err", err)
+			co.Logger.Debug("an upload that has ended could not be removed from the shard yet", "shard", r.Shard, "err", err)
 		}
 		select {
 		case <-changed:

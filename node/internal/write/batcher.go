@@ -193,8 +193,8 @@ func (q *Batcher) SentBytes() int64 {
 	return q.mu.sentBytes
 }
 
-// Run sends batches until ctx ends, and then fails what is queued. instance and epoch name this start of this node:
-// no other may use the same pair.
+// Run sends batches until ctx ends, and then fails the queued writes. instance and epoch identify this start of this node:
+// no other start may use the same pair.
 func (q *Batcher) Run(ctx context.Context, instance string, epoch uint64) {
 	var sending sync.WaitGroup
 	for lane := range lanes {

@@ -26,8 +26,9 @@ type Route interface {
 	Requeue(ctx context.Context, records []fsm.Record) []Ticket
 }
 
-// Timely returns a *fault.NotApplied if this node was absent at any time since a batch began. The batch's deadline does
-// not show that if the node's clocks were stopped too, or if its writes had waited before it began.
+// Timely is a check that returns a *fault.NotApplied if this node was suspended or cut off at any time since a batch
+// began. The batch's deadline misses such an absence if the node's clocks were stopped too, or if the writes had waited
+// before the batch began.
 type Timely func(began, now time.Time) error
 
 // sender delivers batches to a shard's leader, one after the other, each at most once.
