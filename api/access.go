@@ -216,8 +216,8 @@ type grant struct {
 	role          access.Roles // of the route
 }
 
-// Check returns a [*body.Revoked] unless the token still allows all that it did for this request. While the policy stays
-// the same, that costs one atomic load.
+// Check returns a [*body.Revoked] if the token has lost any of the access that it had when the request began. While the
+// policy stays the same, the check costs one atomic load.
 func (g *grant) Check() error {
 	if g.server == nil {
 		return nil

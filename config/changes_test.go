@@ -50,9 +50,9 @@ func TestWrongWebhooksAreRefusedWithoutTheirSecrets(t *testing.T) {
 		"[" + strings.Repeat(good, 17) + "]":  "at most 16",
 
 		"[{name: a, url: URL, secret: KEY, secret_file: a}]": "exactly one",
-		"[{name: a, headers: 'X: geheim'}]":                  "no header",
-		"[{name: a, headers: {Bearer geheim: a}}]":           "no header",
-		`[{name: a, headers: {X: "geheim\n"}}]`:              "no header",
+		"[{name: a, headers: 'X: geheim'}]":                  "not a header",
+		"[{name: a, headers: {Bearer geheim: a}}]":           "not a header",
+		`[{name: a, headers: {X: "geheim\n"}}]`:              "not a header",
 		"[{name: a, headers: {Webhook-id: geheim}}]":         "sets itself",
 		"[{name: a, headers: {X: geheim}, headers_file: a}]": "keep one",
 		"[{name: a, url: URL, secret_file: KEY}]":            "no such file",

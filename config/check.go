@@ -56,7 +56,7 @@ func checkAddress(s string) error {
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
 		if ip.IsUnspecified() {
-			return fmt.Errorf("%s stands for all addresses, but others dial this one: write the host's own", host)
+			return fmt.Errorf("%s stands for all addresses, but other machines connect to this address: write the host's own address", host)
 		}
 		return nil
 	}

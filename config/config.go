@@ -24,8 +24,8 @@ type Config struct {
 	Retired []string // keys that the file has and that no longer do anything, such as raft.spare_delay
 }
 
-// Cluster is what all nodes must agree on. Two of its fields are fixed when the
-// cluster is born; those called replicated live in the cluster group.
+// Cluster holds the settings that all nodes must agree on. Two of its fields are fixed when the cluster is created; the
+// fields described as replicated are stored in the cluster group.
 type Cluster struct {
 	Name          string        // named in every peer connection; a mismatch is refused
 	Shards        int           // parts of the user-ID space at birth; 1 to 64

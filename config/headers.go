@@ -11,7 +11,7 @@ import (
 
 // No message repeats anything of a header, since a value may stand in the place of a name.
 var (
-	errHeader = errors.New("has something that is no header: write a name of letters, digits and hyphens, a colon, a space, " +
+	errHeader = errors.New("has something that is not a header: write a name of letters, digits and hyphens, a colon, a space, " +
 		"and the value on the same line, such as X-Api-Key: 123")
 	errOwnHeader = errors.New("has a header that Headcount sets itself: leave out Host, Connection, Transfer-Encoding, and those that begin with Content- or Webhook-")
 

@@ -17,14 +17,12 @@ const everyMax = 366 * day
 // February 29, comes after eight years around 2100.
 const searchYearsMax = 9
 
-// Schedule is a set of instants, fixed by an expression and a time zone: when a
-// Schedule is asked, and from which node, changes nothing. It is read-only, for
-// any goroutine. The zero Schedule has no instants.
+// Schedule is a set of instants that depends only on an expression and a time zone, so it gives the same answers at any time
+// and on any node. It is immutable, and safe for concurrent use. The zero Schedule has no instants.
 //
-// Clock changes: a schedule that names hours has each wall time once. One that
-// the clock skips takes place at the moment of the skip; one that the clock
-// shows twice, the first time. A schedule of every hour ("*" or @hourly) goes
-// on through both.
+// When clocks change, a schedule that names hours still has each wall time once. A time that the clock skips takes place at
+// the moment of the skip, and a time that the clock shows twice takes place the first time. A schedule of every hour ("*" or
+// @hourly) continues through both kinds of change.
 type Schedule struct {
 	every     time.Duration      // if not 0: its multiples since the Unix epoch
 	spec      *cron.SpecSchedule // otherwise
@@ -69,7 +67,7 @@ func ParseSchedule(expr, timeZone string) (Schedule, error) {
 	const hours = 1<<24 - 1
 	s := Schedule{spec: spec, location: location, everyHour: spec.Hour&hours == hours}
 	if s.Next(time.Unix(0, 0)).IsZero() {
-		return Schedule{}, fmt.Errorf("%q never comes: no such month has such a day", shown(expr))
+		return Schedule{}, fmt.Errorf("%q never comes: none of its months has that day", shown(expr))
 	}
 	return s, nil
 }

@@ -12,7 +12,7 @@ import (
 	"headcount/access"
 )
 
-// Security says how nodes know each other, and their clients.
+// Security says how nodes authenticate each other and their clients.
 type Security struct {
 	Certs      string // directory
 	PeerTLS    Mode   // off, accept, dial or require; of gossip's encryption too
@@ -21,7 +21,7 @@ type Security struct {
 	Metrics    string // token or open
 }
 
-// Mode is how far a port has gone over to TLS. Each mode includes the modes before it.
+// Mode is the stage that a port has reached in its move to TLS. Each mode includes the modes before it.
 type Mode int
 
 // The modes.

@@ -9,7 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// SplitAt says when a shard splits. A bound of 0 is none.
+// SplitAt says when a shard splits. A bound of 0 is disabled.
 type SplitAt struct {
 	Bytes int64 // of its memberships
 	Rate  int64 // writes per second

@@ -195,7 +195,7 @@ func TestStrictNodes(t *testing.T) {
 		"no port":    {replace("127.0.0.1:8001", "127.0.0.1"), `cluster.yml:7: nodes[1].http: "127.0.0.1" is not host:port: write one such as 127.0.0.1:8010 or [::1]:8010`},
 		"port 0":     {replace("8001", "0"), `cluster.yml:7: nodes[1].http: "0" is not a port: write a number from 1 to 65535`},
 		"named port": {replace("8001", "http"), `cluster.yml:7: nodes[1].http: "http" is not a port: write a number from 1 to 65535`},
-		"wildcard":   {replace("127.0.0.1:8001", "0.0.0.0:8001"), `cluster.yml:7: nodes[1].http: 0.0.0.0 stands for all addresses, but others dial this one: write the host's own`},
+		"wildcard":   {replace("127.0.0.1:8001", "0.0.0.0:8001"), `cluster.yml:7: nodes[1].http: 0.0.0.0 stands for all addresses, but other machines connect to this address: write the host's own address`},
 		"no host":    {replace("127.0.0.1:8001", "\":8001\""), `cluster.yml:7: nodes[1].http: "" is neither an IP address nor a host name: write one in front of the port`},
 		"bad IP":     {replace("127.0.0.1:8001", "127.0.0.256:8001"), `cluster.yml:7: nodes[1].http: "127.0.0.256" is neither an IP address nor a host name: write one in front of the port`},
 		"directory of another node": {

@@ -148,8 +148,8 @@ func (c *conn) serve(data []byte) bool {
 	return true
 }
 
-// Close implements [net.Conn]. When fasthttp shuts down, it closes the connections that are idle,
-// as far as it knows: one that is being answered closes after its reply.
+// Close implements [net.Conn]. When fasthttp shuts down, it closes the connections that it believes to be idle. If the fast
+// path is answering a request on such a connection, the connection closes after the reply.
 func (c *conn) Close() error {
 	for {
 		switch state := c.state.Load(); state {

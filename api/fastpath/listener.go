@@ -18,8 +18,8 @@ const (
 		"This node has no memory for another connection."
 )
 
-// LimitConnections has further connections get a 503 in plain text while so many are open. fasthttp's own limit, which
-// cannot be changed while it serves, holds too.
+// LimitConnections sets the number of open connections beyond which new ones get a 503 in plain text. fasthttp's own limit,
+// which cannot be changed while it serves, also applies.
 func (s *Server) LimitConnections(most int64) { s.connectionsMax.Store(most) }
 
 // Rejected counts the connections that were refused by either limit.
@@ -34,8 +34,8 @@ type listener struct {
 	logged time.Time // the last failure
 }
 
-// Accept implements [net.Listener]. It outlasts the errors of the operating system, such as a lack of files or
-// of memory, at which fasthttp would stop serving.
+// Accept implements [net.Listener]. It retries after errors of the operating system, such as a lack of files or of memory,
+// at which fasthttp would stop serving.
 func (l *listener) Accept() (net.Conn, error) {
 	s := l.server
 	for {

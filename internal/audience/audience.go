@@ -49,7 +49,7 @@ type Result struct {
 	Segments map[string]int64
 }
 
-// Pass is what one scan of a shard has found for many terms.
+// Pass is the result of one scan of a shard that evaluates many terms at once.
 type Pass struct {
 	Users []int64 // by term
 	Sizes []int64 // by title

@@ -39,8 +39,8 @@ func (h Holdings) Has(user, title int) bool { return h.bits(user, title)&isMembe
 // Lasts reports whether the user's membership lasts beyond the instant.
 func (h Holdings) Lasts(user, title int) bool { return h.bits(user, title)&isLasting != 0 }
 
-// Pending is a segment's size, and the writes to it that a snapshot of PostgreSQL lacks. They bound by how much the two
-// may differ.
+// Pending holds a segment's size, and counts the writes to the segment that a PostgreSQL snapshot lacks. These counts bound
+// the difference between the segment in memory and in the snapshot.
 type Pending struct {
 	Members   int64
 	Additions int64 // with renewals

@@ -7,12 +7,11 @@ import (
 	"syscall"
 )
 
-// Start starts a command, and returns a channel that is closed once it has ended and been waited
-// for: its ProcessState then says how. If this process ends first, even by kill -9, the kernel sends
-// the command the signal (on Linux).
+// Start starts a command, and returns a channel that is closed once the command has ended and its ProcessState is set. On
+// Linux, if this process ends first, even by kill -9, the kernel sends the given signal to the command.
 //
-// The command has a session of its own, as services have: a terminal's Ctrl-C is not for it, and
-// Linux shares the processors between sessions.
+// The command runs in its own session, as a service does: a terminal's Ctrl-C does not reach it, and Linux divides processor
+// time between sessions.
 func Start(command *exec.Cmd, orphaned syscall.Signal) (ended <-chan struct{}, err error) {
 	if command.SysProcAttr == nil {
 		command.SysProcAttr = &syscall.SysProcAttr{}

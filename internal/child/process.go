@@ -20,7 +20,8 @@ type Process struct {
 	ended   <-chan struct{} // closed once it has been waited for
 }
 
-// StartLogged is [Start] for a command whose output is appended to a log file. A new file gets the mode.
+// StartLogged is [Start] for a command whose output is appended to a log file. If the file does not exist, it is created
+// with the given mode.
 func StartLogged(command *exec.Cmd, orphaned syscall.Signal, log string, mode os.FileMode) (*Process, error) {
 	output, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, mode)
 	if err != nil {
@@ -35,7 +36,7 @@ func StartLogged(command *exec.Cmd, orphaned syscall.Signal, log string, mode os
 	return &Process{command: command, log: log, ended: ended}, nil
 }
 
-// Pid is the process's number.
+// Pid returns the process ID.
 func (p *Process) Pid() int { return p.command.Process.Pid }
 
 // Ended is closed when the process has ended. The ProcessState of its command then says how.
@@ -60,11 +61,11 @@ func (p *Process) Signal(signal syscall.Signal) error {
 	return nil
 }
 
-// Stop is the function [Stop] with SIGTERM.
+// Stop stops the process with SIGTERM, as the function [Stop] does.
 func (p *Process) Stop(patience time.Duration) error { return Stop(syscall.SIGTERM, patience, p) }
 
-// Stop sends the processes a signal, all at once, and waits for them. It kills those that outlast patience, and
-// returns an error then.
+// Stop sends a signal to all the processes at once, and waits for them to end. If any is still running after patience, Stop
+// kills it and returns an error.
 func Stop(signal syscall.Signal, patience time.Duration, processes ...*Process) error {
 	for _, p := range processes {
 		_ = p.Signal(syscall.SIGCONT) // it may be paused, or have ended

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// AppendCell writes a name so that a spreadsheet keeps it as text. Quotes alone do not do that, but they keep a
-// spreadsheet that separates cells by semicolons from beginning one within the name.
+// AppendCell appends a name as a CSV cell that a spreadsheet keeps as text. Quoting alone does not achieve that, but it
+// stops a spreadsheet that separates cells by semicolons from splitting the name.
 func AppendCell(dst []byte, name string) []byte {
 	if dst = append(dst, '"'); !staysText(name) {
 		dst = append(dst, '\'')

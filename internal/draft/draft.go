@@ -28,7 +28,7 @@ const (
 	baseBytesMax = record.NameBytesMax - len(infix) - codeBytes
 )
 
-// ID is one draft of one import.
+// ID identifies one draft (temporary segment) of one import.
 type ID struct {
 	run    uint32
 	number uint32 // less than ofUpload in an import's own draft, since no cluster has so many segments
@@ -40,7 +40,8 @@ func First() ID { return ID{run: rand.Uint32()} }
 // Next returns the draft that follows.
 func (id ID) Next() ID { return ID{id.run, id.number + 1} }
 
-// Title returns the title of the draft for a segment. It begins like that, so that the same tokens may write it.
+// Title returns the title of the draft for a segment. The result begins with the segment's title, so that a token whose
+// prefix covers the segment may write the draft too.
 func (id ID) Title(segment string) string {
 	base := strings.ToValidUTF8(segment[:min(len(segment), baseBytesMax)], "") + infix
 	code := binary.BigEndian.AppendUint64(nil, uint64(id.run)<<32|uint64(id.number)<<8)[:7]
@@ -63,10 +64,12 @@ func Parse(title string) (id ID, ok bool) {
 	return id, id.Title(base) == title
 }
 
-// Mark begins the key of the replacement that spends the draft. The marks of one import sort by their numbers.
+// Mark returns the prefix for the key of the replacement that uses up the draft. The marks of one import sort in the order
+// of its drafts.
 func (id ID) Mark() string { return fmt.Sprintf("%08x-%06x-", id.run, id.number) }
 
-// IsSpent reports whether one of the keys has the mark of the draft, or of a later one of the same import.
+// IsSpent reports whether the draft has been used up: one of the replacement keys begins with the [ID.Mark] of this draft,
+// or of a later draft of the same import.
 func (id ID) IsSpent(keys []string) bool {
 	mark := id.Mark()
 	run := mark[:strings.IndexByte(mark, '-')+1]

@@ -2,8 +2,8 @@ package draft
 
 import "strings"
 
-// Within reports whether a title lies within the prefix of a token. A draft does if the segment that it will replace does. The
-// draft of a resync may be that of any segment, so it lies within no prefix.
+// Within reports whether a title lies within the prefix of a token. A draft lies within the prefix if the segment that it
+// will replace does. The draft of a resync may be for any segment, so it lies within no prefix.
 func Within(title, prefix string) bool {
 	switch {
 	case prefix == "":

@@ -20,7 +20,7 @@ func For(u upload.ID, segment string) string {
 	return ID{uint32(u / ofUpload), uint32(ofUpload + u%ofUpload)}.Title(segment)
 }
 
-// UploadOf returns the upload whose draft has a title, or 0.
+// UploadOf returns the upload whose draft has this title, or 0 if there is no such upload.
 func UploadOf(title string) upload.ID {
 	id, ok := Parse(title)
 	if !ok || id.number < ofUpload {

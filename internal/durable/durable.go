@@ -13,11 +13,12 @@ import (
 	"syscall"
 )
 
-// Replace replaces the file at path by one that write fills, once that is complete and on disk. The new file has the permissions
-// of the old one, or the given permissions if there was none. What is not a regular file, such as a pipe, is written to directly.
+// Replace has write fill a new file, and replaces the file at path with it once the new file is complete and on disk. The
+// new file has the permissions of the old one, or the given permissions if there was none. If path is not a regular file,
+// such as a pipe, Replace writes to it directly.
 //
-// The new file has no name while it is written, so a process that is killed leaves nothing. Where the
-// system cannot do that, it has a temporary one, and the next Replace of the path removes what was left.
+// The new file has no name while it is written, so a killed process leaves nothing behind. Where the system does not support
+// unnamed files, the file has a temporary name, and the next Replace of the path removes any leftover.
 func Replace(path string, permissions os.FileMode, write func(io.Writer) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
@@ -84,7 +85,7 @@ func removeAbandoned(path string) {
 	}
 }
 
-// Rename returns when the new name is on disk.
+// Rename renames a file, and returns once the new name is on disk.
 func Rename(from, to string) error {
 	if err := os.Rename(from, to); err != nil {
 		return err

@@ -23,8 +23,8 @@ type suspicion struct {
 	effect string
 }
 
-// MayFollow returns the finding as one that a [Watch] makes a consequence of the first of the causes that holds. Its
-// message is then effect, unless that is "".
+// MayFollow returns the finding with a list of its possible causes. A [Watch] reports the finding as a consequence of the
+// first of these causes that is present, and then replaces its message with effect, unless effect is "".
 func (f Finding) MayFollow(effect string, causes ...Code) Finding {
 	f.suspicion = suspicion{causes, effect}
 	return f

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Severity says how soon a finding needs somebody.
+// Severity says how urgently a finding needs an operator's attention.
 type Severity string
 
 // The severities.

@@ -72,10 +72,10 @@ func (f Finding) Advise(format string, args ...any) Finding {
 	return f
 }
 
-// String is the finding as a warning.
+// String returns the finding as the text of a warning.
 func (f Finding) String() string { return f.Message + ": " + f.Advice }
 
-// Texts returns findings as warnings. Warnings are plain texts for any reader, so their titles are hidden.
+// Texts returns findings as warnings. A warning is plain text that any client may read, so segment titles are hidden in it.
 func Texts(findings []Finding) (texts []string) {
 	for _, f := range findings {
 		texts = append(texts, f.Hiding(func(string) bool { return false }).String())

@@ -13,7 +13,7 @@ const (
 	refreshSeconds = 60
 )
 
-// Recorder decides how the records change. It belongs to one leadership of the cluster group.
+// Recorder decides how the cluster's [Records] change. Each Recorder serves one term of one leader of the cluster group.
 type Recorder struct {
 	absentSince map[key]time.Time
 	resynced    uint64    // of the last evidence

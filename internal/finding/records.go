@@ -67,7 +67,7 @@ func (all Records) DismissAll(code Code) Records {
 	return all
 }
 
-// Show returns the list for people: what the nodes report and what is kept, without what is dismissed.
+// Show returns the findings to display: those that the nodes report and those in the records, except the dismissed ones.
 func (all Records) Show(reported []Finding) []Finding {
 	var shown []Finding
 	for _, f := range reported {

@@ -2,8 +2,8 @@ package finding
 
 import "sync/atomic"
 
-// Refusals gives a finding about a limit its [Finding.Latest], so that a dismissal does not hide writes that are refused
-// afterwards. Its methods may be called from any goroutine.
+// Refusals tracks when a limit last refused a write. That time becomes the [Finding.Latest] of the finding about the limit,
+// so that dismissing the finding does not hide later refusals. Its methods may be called from any goroutine.
 type Refusals struct {
 	unseen atomic.Bool
 	latest atomic.Int64
@@ -12,7 +12,8 @@ type Refusals struct {
 // Note says that a write has been refused. It reads no clock.
 func (r *Refusals) Note() { r.unseen.Store(true) }
 
-// Latest returns the time of the last refusal, or 0 if there was none. That time is the now of the first call after the refusal.
+// Latest returns the time of the last refusal, or 0 if there was none. A refusal is dated by the argument now of the first
+// call of Latest that follows it.
 func (r *Refusals) Latest(now int64) int64 {
 	if r.unseen.Swap(false) {
 		r.latest.Store(now)

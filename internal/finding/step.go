@@ -2,7 +2,8 @@ package finding
 
 import "fmt"
 
-// StepAdvice names write.expiry_step if that could save most of the rows which are written. Otherwise it returns "".
+// StepAdvice returns the advice to set write.expiry_step if more than half of the written rows were avoidable. Otherwise it
+// returns "".
 func StepAdvice(avoidable, written int64) string {
 	if written == 0 || 2*avoidable <= written {
 		return ""

@@ -9,8 +9,9 @@ import (
 	"headcount/internal/legacy"
 )
 
-// Titles is the one way to name segments in a message. As an argument of [New] or [Finding.Also], it also fills
-// [Finding.Segments], by which programs know what the finding is about, and titles are hidden from tokens.
+// Titles is the only way to name segments in a finding's message. As an argument of [New] or [Finding.Also], it also fills
+// [Finding.Segments]. That field tells programs which segments the finding is about, and is used to hide titles from tokens
+// that may not see them.
 type Titles []string
 
 // titlesNamedMax bounds the titles of one list, since findings travel in every report.

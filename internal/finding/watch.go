@@ -2,7 +2,7 @@ package finding
 
 import "time"
 
-// Watch turns what a node sees at single moments into findings with a beginning. It is for one goroutine.
+// Watch turns a node's momentary observations into findings with a start time. It is not safe for concurrent use.
 type Watch struct{ watched map[key]watched }
 
 type watched struct {
@@ -12,15 +12,16 @@ type watched struct {
 	covered  time.Time // when it last had one that had held for causeSteady, or began
 }
 
-// Moment is an instant by two clocks.
+// Moment is one instant, as read from both the cluster's clock and the process's monotonic clock.
 type Moment struct {
 	Unix   int64     // by the cluster's time, which is shown
 	Steady time.Time // by this process's monotonic clock, which measures
 }
 
-// Look takes all that is wrong now, and returns what has been wrong at every look for its [Kind.After]. The causes of
-// [Finding.MayFollow] are looked for in what the cluster has reported. Without one, such a finding waits for causeWithin.
-// It also stands alone if its cause has only come and gone for steadyWithin.
+// Look takes the findings that are seen now, and returns those that have been seen in every call for at least their
+// [Kind.After]. It looks for the causes given to [Finding.MayFollow] in reported, the findings of the cluster. If no cause
+// is there, such a finding is held back for causeWithin. If its cause has been only intermittent for steadyWithin, the
+// finding is returned without a cause.
 func (w *Watch) Look(seen, reported []Finding, now Moment) (lasted []Finding) {
 	all := make(map[key]watched)
 	for _, f := range Merge(seen) {

@@ -106,7 +106,7 @@ var (
 	titleList = regexp.MustCompile(`\[(?:` + quotedPattern + `,? ?)+\]`)
 )
 
-// TitleList writes titles for a message in that form.
+// TitleList formats titles for a message, in the form that [TitlesIn] parses.
 func TitleList(titles []string, more bool) string {
 	if more {
 		return fmt.Sprintf("%q%s", titles, moreMark)
@@ -126,8 +126,8 @@ func TitlesIn(message string) (titles []string, more bool) {
 	return titles, strings.Contains(message, `"]`+moreMark)
 }
 
-// ReplaceInJSON applies replace to each string of a JSON text that may have a list of titles. It is for what an
-// api.Reporter outside this module returns, whose fields nobody here knows.
+// ReplaceInJSON applies replace to each string of a JSON text that may contain a list of titles. It serves for the results
+// of an api.Reporter from outside this module, whose fields are unknown.
 func ReplaceInJSON(text []byte, replace func(string) string) []byte {
 	return quoted.ReplaceAllFunc(text, func(literal []byte) []byte {
 		var value string

@@ -10,7 +10,7 @@ const (
 	ExpiringWithin = 7 * 24 * 60 * 60
 )
 
-// Query asks for a page.
+// Query asks for one page of the list of segments.
 type Query struct {
 	Prefix string // segments whose titles begin otherwise are not there, not even in the total
 	Search string // a part of the title, in any case

@@ -17,7 +17,7 @@ const (
 	ByMatch    Key = "match" // by [Closeness], then the largest first
 )
 
-// IsFigure reports whether sorting by the key takes the figures of all matches.
+// IsFigure reports whether sorting by the key needs the change or the expiring count of every matching segment.
 func (k Key) IsFigure() bool { return k == ByChange || k == ByExpiring }
 
 // Order is a total order of rows: ties go by title, ascending in either direction.
@@ -26,7 +26,8 @@ type Order struct {
 	Descending bool
 }
 
-// Natural returns the order that people expect of a key, if there is such a key: the largest number comes first.
+// Natural returns the default order for a key, which is descending if the key is a number. known reports whether the
+// key is valid.
 func Natural(key Key) (_ Order, known bool) {
 	isNumber := key == ByUsers || key.IsFigure()
 	return Order{key, isNumber}, isNumber || key == ByTitle || key == ByMatch
@@ -61,7 +62,8 @@ func (o Order) compare(a, b *candidate) (c int) {
 	}
 }
 
-// Selection finds one page among rows that come in any order. It holds at most twice the rows up to the page's end.
+// Selection finds one page among rows that arrive in any order. It keeps at most twice as many rows as there are up to the
+// end of the page.
 type Selection struct {
 	order       Order
 	search      *Search

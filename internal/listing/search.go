@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// Closeness says how well a title matches a search. Less is closer.
+// Closeness says how well a title matches a search. A lower value is a closer match.
 type Closeness int
 
 const (
@@ -18,16 +18,16 @@ const (
 	NoMatch
 )
 
-// Search finds a text in titles, in any case. It is for one goroutine.
+// Search finds a text in titles, ignoring case. It is not safe for concurrent use.
 type Search struct {
 	text          string
 	folded, title []byte
 }
 
-// NewSearch returns the search for a text. The empty text begins every title.
+// NewSearch returns the search for a text. The empty text matches every title as a prefix.
 func NewSearch(text string) *Search { return &Search{text: text, folded: appendFolded(nil, text)} }
 
-// Match judges a title.
+// Match returns how well a title matches the search.
 func (s *Search) Match(title string) Closeness {
 	switch s.text {
 	case "":

@@ -14,7 +14,7 @@ import (
 // ErrTaken says that another process, or another part of this one, has the lock.
 var ErrTaken = errors.New("in use by another process")
 
-// Lock is held until it is closed, or until the process ends, however it does.
+// Lock is a file lock. It is held until it is closed, or until the process ends for any reason.
 type Lock struct{ file *os.File }
 
 // Take takes the lock at path, and makes that file if there is none.
@@ -46,8 +46,8 @@ func Await(path string) (*Lock, error) {
 	return &Lock{file}, nil
 }
 
-// Place returns a positive number for this file on this machine, which lasts until the machine restarts. So no two locks that are
-// held at the same time have the same number, even if one file is a copy of the other.
+// Place returns a positive number that identifies the locked file on this machine until the machine restarts. No two locks
+// that are held at the same time have the same number, even if one file is a copy of the other.
 func (l *Lock) Place() int64 {
 	boot, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // only Linux has it
 	host, _ := os.Hostname()

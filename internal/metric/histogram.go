@@ -58,7 +58,7 @@ func (d *Durations) Since(began time.Time) { d.Observe(time.Since(began)) }
 // IsEmpty reports whether no time was observed.
 func (d *Durations) IsEmpty() bool { return d.h.sum.Load() == 0 }
 
-// Write writes the samples, with at least one label.
+// Write writes the histogram's samples. The caller must give at least one label.
 func (d *Durations) Write(w io.Writer, name, labels string) {
 	d.h.write(w, name, labels, durationBounds, time.Second)
 }
@@ -72,5 +72,5 @@ func (s *Sizes) Observe(size int) { s.h.observe(sizeBounds, size) }
 // Sum returns all sizes together.
 func (s *Sizes) Sum() int64 { return s.h.sum.Load() }
 
-// Write writes the samples, with at least one label.
+// Write writes the histogram's samples. The caller must give at least one label.
 func (s *Sizes) Write(w io.Writer, name, labels string) { s.h.write(w, name, labels, sizeBounds, 1) }

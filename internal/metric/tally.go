@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Tally is the buckets of [Durations] at an instant. The difference of two is what was observed between them.
+// Tally is a copy of the buckets of [Durations] at one instant. The difference of two tallies is what was observed between
+// them.
 type Tally [buckets]uint64
 
 // Tally returns what has been observed so far.

@@ -74,19 +74,19 @@ type Pacer struct {
 	creditMax time.Duration
 }
 
-// New returns the pacer of a goroutine that works alone, and for no waiting reader. It does not make up for pauses that
-// overrun: they do so most when the processors are short, which is when writes need them.
+// New returns a pacer for a goroutine that works alone, on work that no reader is waiting for. This pacer does not make up
+// for pauses that last longer than requested: that happens most when processors are scarce, which is when writes need them.
 func New() *Pacer { return &Pacer{team: &Team{Size: 1}, since: time.Now()} }
 
-// Join returns the pacer of one of the goroutines, which must call [Pacer.Stop].
+// Join returns a pacer for one of the team's goroutines, which must call [Pacer.Stop] when it is done.
 func (t *Team) Join() *Pacer { return &Pacer{team: t, since: time.Now(), creditMax: sliceMax} }
 
 type hurried struct{}
 
-// Hurry returns a context in which nothing rests, for work that writes are waiting for.
+// Hurry returns a context with which [Pacer.Yield] never pauses. Use it for work that writes are waiting for.
 func Hurry(ctx context.Context) context.Context { return context.WithValue(ctx, hurried{}, true) }
 
-// Yield rests if that is due, at most until ctx ends. Call it often, and without a lock that writes need.
+// Yield pauses if a pause is due, at most until ctx ends. Call it often, and never while holding a lock that writes need.
 func (p *Pacer) Yield(ctx context.Context) {
 	worked := time.Since(p.since)
 	if worked < slice || ctx.Value(hurried{}) != nil {
@@ -109,7 +109,7 @@ func (p *Pacer) Yield(ctx context.Context) {
 	p.since = time.Now()
 }
 
-// Stop leaves the turn to another goroutine.
+// Stop gives up the goroutine's turn, so that another goroutine of the team can work.
 func (p *Pacer) Stop() {
 	if p.hasTurn {
 		p.hasTurn = false

@@ -23,7 +23,7 @@ type Logger struct {
 	told  []string
 }
 
-// New returns a logger that writes to another.
+// New returns a rate-limited Logger that writes to the given logger.
 func New(logger *slog.Logger) *Logger { return &Logger{logger: logger} }
 
 // Warn logs a warning, unless one with this reason was logged lately.

@@ -61,7 +61,8 @@ func BoundsAt(now time.Time, lifetime, lifetimeMax time.Duration) Bounds {
 	return Bounds{Now: now.Unix(), Standard: now.Add(lifetime).Unix(), Latest: now.Add(lifetimeMax).Unix()}
 }
 
-// Expiry returns when a membership ends, or the key that is refused and why. An expiry in the past is as good as any.
+// Expiry returns when a membership ends, or else the JSON key that is refused and the reason. An expiry in the past is
+// valid.
 func (b Bounds) Expiry(e End) (expiry int64, key, reason string) {
 	switch expiry = e.At(b.Now); {
 	case expiry == 0:

@@ -21,8 +21,8 @@ const (
 // fractionsBelow is the first number without a fraction. As Unix seconds it is in the year 2242.
 const fractionsBelow = 1 << 33
 
-// OrderValue reads the text of an order value. The results compare as the numbers do, and a time is its Unix seconds. So
-// a writer may leave out a fraction of zero. It allocates nothing for a number.
+// OrderValue parses the text of an order value. The results sort in the same order as the numbers, and a time counts as its
+// Unix seconds, so a fraction of zero may be omitted. OrderValue does not allocate for a number.
 func OrderValue(text []byte) (value uint64, reason string) {
 	whole, fraction, _ := bytes.Cut(text, []byte("."))
 	n, isNumber := digits(whole)

@@ -2,7 +2,7 @@ package record
 
 import "github.com/dchest/siphash"
 
-// Step is write.expiry_step in a cluster. The zero Step rounds nothing.
+// Step is a cluster's write.expiry_step, to which expiries are rounded up. The zero Step rounds nothing.
 type Step struct {
 	Seconds       int64
 	BucketSeconds int64

@@ -23,7 +23,8 @@ func Disk(dir string) (_ Space, known bool) {
 	return Space{Free: int64(stat.Bavail) * int64(stat.Bsize), Size: int64(stat.Blocks) * int64(stat.Bsize)}, true
 }
 
-// MachineMemory returns the memory of the whole machine. Free includes what caches would give up. Only Linux tells.
+// MachineMemory returns the memory of the whole machine. Free includes caches that can be reclaimed. The figures are known
+// only on Linux.
 func MachineMemory(root fs.FS) (_ Space, known bool) {
 	free, hasFree := Field(root, "proc/meminfo", "MemAvailable:")
 	size, hasSize := Field(root, "proc/meminfo", "MemTotal:")
@@ -42,7 +43,7 @@ func Field(root fs.FS, file, name string) (_ int64, found bool) {
 	return 0, false
 }
 
-// ProcessMemory returns the resident bytes of this process. Only Linux tells, and it is 0 elsewhere.
+// ProcessMemory returns the resident bytes of this process on Linux, and 0 on other systems.
 func ProcessMemory() int64 {
 	var mapped, resident int64 // pages
 	text, _ := os.ReadFile("/proc/self/statm")
@@ -52,7 +53,7 @@ func ProcessMemory() int64 {
 	return resident * int64(os.Getpagesize())
 }
 
-// FilesMax returns how many files this process may have open. Go raises that to the hard limit at the start.
+// FilesMax returns how many files this process may have open. The Go runtime raises that limit to the hard limit at startup.
 func FilesMax() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

@@ -26,7 +26,8 @@ var silenceMax = 30 * time.Second
 
 const regionHeader = "X-Amz-Bucket-Region"
 
-// Bucket is safe for concurrent use. It needs no closing: its idle connections end after silenceMax.
+// Bucket is a client for one S3 bucket. It is safe for concurrent use, and needs no closing: its idle connections end after
+// silenceMax.
 type Bucket struct {
 	name     string
 	client   *sdk.Client
@@ -35,7 +36,7 @@ type Bucket struct {
 	answered bool     // the endpoint has proved to be a store
 }
 
-// Check finds what is wrong with a URL or with AWS's settings, without asking the store or for credentials.
+// Check validates an S3 URL and the AWS settings, without contacting the store or fetching credentials.
 func Check(ctx context.Context, url string) error {
 	_, _, err := configure(ctx, url)
 	return err

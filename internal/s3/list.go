@@ -29,7 +29,7 @@ func (b *Bucket) find(ctx context.Context, key string) (Object, error) {
 		return Object{}, err
 	}
 	if got.ContentLength == nil {
-		return Object{}, errors.New("the store does not tell its size")
+		return Object{}, errors.New("the store does not report the object's size")
 	}
 	return Object{Key: key, Size: *got.ContentLength, ETag: aws.ToString(got.ETag)}, nil
 }

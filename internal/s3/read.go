@@ -71,7 +71,7 @@ type block struct {
 	data  []byte
 }
 
-// ReadAt relies on the [io.SectionReader] to stay within the object.
+// ReadAt implements [io.ReaderAt]. It relies on the enclosing [io.SectionReader] to keep reads within the object.
 func (b *blocks) ReadAt(p []byte, at int64) (n int, err error) {
 	if head := b.object.head; at+int64(len(p)) <= int64(len(head)) {
 		return copy(p, head[at:]), nil
@@ -143,7 +143,7 @@ func (b *Bucket) get(ctx context.Context, o Object, at, length int64) (io.ReadCl
 	case aws.ToString(got.ContentRange) == fmt.Sprintf("bytes %s/%d", span, o.Size), at == 0 && aws.ToInt64(got.ContentLength) == o.Size:
 		return got.Body, nil
 	default:
-		err = errors.New("the store sent other bytes than were asked for: it, and any proxy before it, must support ranges")
+		err = errors.New("the store sent a different range of bytes than was requested: the store, and any proxy before it, must support range requests")
 	}
 	_ = got.Body.Close()
 	return nil, err

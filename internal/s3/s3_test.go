@@ -245,7 +245,7 @@ func TestFaultyStores(t *testing.T) {
 	}
 	_, err = b.List(t.Context(), "")
 	wantError(t, err, "no next page")
-	wantError(t, b.fetch(t.Context(), Object{Key: "key", Size: 68}, make([]byte, 5), 5), "must support ranges")
+	wantError(t, b.fetch(t.Context(), Object{Key: "key", Size: 68}, make([]byte, 5), 5), "must support range requests")
 	hangs.Store(true)
 	shortenSilence(t, 50*time.Millisecond)
 	wantError(t, put(t, "key", nil), "timeout")

@@ -31,7 +31,7 @@ func (b *Bucket) URL(key string) string { return scheme + b.name + "/" + key }
 // IsFolder reports whether a key is written as a folder.
 func IsFolder(key string) bool { return key == "" || strings.HasSuffix(key, "/") }
 
-// Folder returns what the keys in a folder begin with, so that the folder a does not take in ab/.
+// Folder returns the prefix of the keys in a folder, with its final slash, so that the folder a does not include ab/.
 func Folder(key string) string {
 	if IsFolder(key) {
 		return key

@@ -38,10 +38,10 @@ func Replace(ctx context.Context, url string, write func(io.Writer) error) error
 	return b.Replace(ctx, key, write)
 }
 
-// Replace creates or replaces an object once write has succeeded. Otherwise it aborts the upload, also after ctx has ended.
+// Replace creates or replaces an object once write has succeeded. Otherwise it aborts the upload, even after ctx has ended.
 //
-// If write fails after the store has held it up, it is called again for a new upload: its source may have given up
-// waiting, as a node does that sends a backup.
+// If write fails after the store has stalled it, Replace calls write again for a new upload, because the source of the data
+// may have timed out, as a node that sends a backup does.
 func (b *Bucket) Replace(ctx context.Context, key string, write func(io.Writer) error) error {
 	for uploads := 1; ; uploads++ {
 		u := &upload{ctx: ctx, bucket: b, key: key, part: make([]byte, 0, partBytes)}
@@ -50,7 +50,7 @@ func (b *Bucket) Replace(ctx context.Context, key string, write func(io.Writer) 
 			return u.finish(err)
 		}
 		if uploads == uploadsMax || b.abort(ctx, key, u.id) != nil {
-			return u.finish(fmt.Errorf("%w (the store took %s for one part: if the link is slow, write a file and copy that)", err, u.slowest.Round(time.Second)))
+			return u.finish(fmt.Errorf("%w (the store took %s for one part: if the link is slow, write a local file and upload it afterwards)", err, u.slowest.Round(time.Second)))
 		}
 	}
 }
@@ -153,7 +153,8 @@ func (b *Bucket) abort(ctx context.Context, key string, id *string) error {
 	return nil
 }
 
-// AbortUploads frees the parts that killed processes have left. It does nothing where uploads may not or cannot be listed.
+// AbortUploads aborts the multipart uploads that killed processes have left, to free their parts. It does nothing if the
+// store forbids or does not support listing uploads.
 func (b *Bucket) AbortUploads(ctx context.Context, abandoned func(key string) bool) error {
 	// Without a prefix, which MinIO would take for a whole key. The SDK's paginator would not decode the marker.
 	for ask := (sdk.ListMultipartUploadsInput{Bucket: &b.name, EncodingType: types.EncodingTypeUrl}); ; {

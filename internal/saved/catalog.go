@@ -17,7 +17,7 @@ type Audience struct {
 	Expr audience.Expr
 }
 
-// Within reports whether its name and all of its titles begin with a prefix.
+// Within reports whether the audience's name and all of its segment titles begin with a prefix.
 func (a *Audience) Within(prefix string) bool {
 	outside := func(name string) bool { return !draft.Within(name, prefix) }
 	return prefix == "" || !outside(a.Name) && !slices.ContainsFunc(a.Expr.Titles, outside)
@@ -85,8 +85,8 @@ func (c *Catalog) Find(name string) *Audience {
 	return c.Audiences[i]
 }
 
-// Of returns the audiences of a user who is in the segments with these titles, sorted by name. It evaluates only those
-// whose cover has one of the titles.
+// Of returns the audiences of a user who is in the segments with these titles, sorted by name. It evaluates only the
+// audiences whose cover (see [audience.Expr.Cover]) has one of the titles.
 func (c *Catalog) Of(titles iter.Seq[string]) (found []*Audience) {
 	in, candidates := make([]uint64, len(c.Titles)/64+1), make([]bool, len(c.Audiences))
 	for title := range titles {

@@ -8,8 +8,8 @@ import (
 	"headcount/internal/audience"
 )
 
-// Check returns the definition that would replace the audience of its name, with 0 for the revisions that change. It
-// fails if the expression is wrong, or the catalog would be out of bounds.
+// Check validates d, and returns it as it would be stored in place of any audience of the same name. The revisions that
+// saving would change are 0 in the result. Check fails if the expression is invalid, or if the catalog would exceed a limit.
 func (c *Catalog) Check(d Definition) (Definition, error) {
 	e, err := audience.Parse(d.Q)
 	if err != nil {

@@ -2,8 +2,9 @@ package saved
 
 import "headcount/internal/wire"
 
-// Counts are the counts of all audiences of a catalog, in the form that travels between nodes and is kept with ticks. For each
-// audience they have its revisions Created and Defined, its users, and a text that holds its empty titles.
+// Counts are the counts of all audiences of a catalog, in the form that is sent between nodes and stored with ticks. For
+// each audience they hold the revisions Created and Defined, the number of users, and the titles of its segments that are
+// empty.
 type Counts []byte
 
 // Counts encodes the counts of the catalog's audiences. users is indexed like Terms, and sizes like Titles.
@@ -20,8 +21,8 @@ func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
 	return counts
 }
 
-// Of returns the count of the audience that was created in a revision, and the revision of the expression that was
-// counted. That is 0 if the audience is missing.
+// Of returns the count of the audience that was created in the given revision. defined is the revision of the expression
+// that was counted, or 0 if the audience is missing.
 func (counts Counts) Of(created uint64) (c Count, defined uint64) {
 	for r := (wire.Reader{Rest: counts}); len(r.Rest) > 0; {
 		if its, defined, users, empty := r.Number(), r.Number(), r.Number(), r.Bytes(); its == created {
@@ -49,7 +50,7 @@ func newCount(users uint64, empty []byte) Count {
 	return c
 }
 
-// Note returns what a tick keeps of counts that were taken at an instant.
+// Note encodes counts and the instant at which they were taken, for storing with a tick.
 func Note(asOf int64, counts Counts) []byte {
 	return append(wire.Append(nil, uint64(asOf)), counts...)
 }

@@ -71,9 +71,9 @@ func endsWithYear(date string) bool {
 	return len(parts) == 3 && len(parts[2]) == 4 && isDigits(strings.Join(parts, ""))
 }
 
-// In returns the instant at which a clock in the zone shows what shown is in UTC. If there are two,
-// because clocks were set back, it is the later one. If there is none, because they were set forward,
-// the offset before the change counts. PostgreSQL does the same.
+// In returns the instant at which clocks in the zone show the date and time that shown has in UTC. If there are two such
+// instants, because clocks were set back, it returns the later one. If there is none, because clocks were set forward, it
+// uses the offset from before the change. PostgreSQL does the same.
 func In(shown time.Time, zone *time.Location) time.Time {
 	shows := func(at time.Time) bool {
 		_, offset := at.Zone()

@@ -28,13 +28,13 @@ const (
 	Earliest = 946684800
 )
 
-// Parser reads instants. The zero Parser refuses what does not say by itself which instant it is.
+// Parser reads instants. The zero Parser refuses ambiguous text, such as a time without an offset.
 type Parser struct {
 	Zone  *time.Location // of a text without an offset
 	Order Order          // of a date whose year comes last
 }
 
-// Order says what comes first in 01/02/2027.
+// Order says whether the day or the month comes first in a date such as 01/02/2027.
 type Order uint8
 
 // The orders.
@@ -44,9 +44,9 @@ const (
 	MonthFirst
 )
 
-// Parse reads an instant from 1970 to the year 9999. Its error goes on after the name of the value,
-// with the value and what to write instead. Callers that offer another remedy can add it to an
-// [ErrLength], [ErrNoOffset], [ErrOrder], [ErrUnit] or [ErrLate].
+// Parse reads an instant from 1970 to the year 9999. The text of its error is meant to follow the name of the field: it
+// gives the value, and what to write instead. Callers that offer another remedy can append it to an [ErrLength],
+// [ErrNoOffset], [ErrOrder], [ErrUnit] or [ErrLate].
 func (p Parser) Parse(text string) (time.Time, error) {
 	text = strings.TrimSpace(text)
 	if text == "" {

@@ -51,7 +51,7 @@ type Tally struct {
 	Erasures  uint64 `json:"laterErasures"`
 }
 
-// Stage says whether an upload can replace a segment. Where shards differ, the highest stage holds.
+// Stage says whether an upload can replace a segment. If shards report different stages, the highest one applies.
 type Stage uint8
 
 // The stages. Snapshots have the values of Open, Outdated and Replaced.

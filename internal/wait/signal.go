@@ -11,7 +11,7 @@ type Signal struct {
 	next atomic.Pointer[chan struct{}] // nil: nobody waits
 }
 
-// Next returns a channel that the next notification closes. Take it before looking at what may change.
+// Next returns a channel that the next notification closes. Call Next before reading the state that may change.
 func (s *Signal) Next() <-chan struct{} {
 	for {
 		if next := s.next.Load(); next != nil {

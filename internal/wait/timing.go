@@ -27,8 +27,8 @@ func Every(ctx context.Context, interval time.Duration, f func()) {
 
 var processBegan = time.Now()
 
-// UntilNext returns the time until the next multiple of an interval. Goroutines that wait for that wake the process
-// once, however many they are.
+// UntilNext returns the time until the next multiple of an interval. Goroutines that sleep for this time wake together, so
+// the process wakes only once for all of them.
 func UntilNext(interval time.Duration) time.Duration {
 	return interval - time.Since(processBegan)%interval
 }

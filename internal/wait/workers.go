@@ -5,8 +5,8 @@ import (
 	"sync/atomic"
 )
 
-// Workers run short functions concurrently. Their goroutines are reused, because growing the stack of a new one takes longer
-// than a small request. The zero value keeps none.
+// Workers run short functions concurrently. Their goroutines are reused, because growing the stack of a new goroutine takes
+// longer than a small request. The zero value keeps no idle goroutines.
 type Workers struct {
 	Running sync.WaitGroup // the goroutines
 
@@ -21,7 +21,7 @@ func NewWorkers(done <-chan struct{}, idleMax int32) *Workers {
 	return &Workers{next: make(chan func()), done: done, idleMax: idleMax}
 }
 
-// Go has f called at once, and does not wait for it.
+// Go starts f at once in another goroutine, and does not wait for it.
 func (w *Workers) Go(f func()) {
 	select {
 	case w.next <- f:

@@ -42,7 +42,7 @@ func (r *Reader) Number() uint64 {
 	return n
 }
 
-// Length reads the number of things that follow, each of a byte or more.
+// Length reads the number of elements that follow. Each element must take at least one byte.
 func (r *Reader) Length() int {
 	if n := r.Number(); n <= uint64(len(r.Rest)) {
 		return int(n)

@@ -21,7 +21,7 @@ func (limit TooLarge) Error() string {
 	return fmt.Sprintf("the body has more than %d bytes", int(limit))
 }
 
-// Revoked says why a grant has ceased to hold.
+// Revoked is the error for a request whose permission was withdrawn while its body was being read.
 type Revoked struct {
 	Kind problem.Kind
 	Why  string
@@ -65,7 +65,7 @@ func (b *Reader) Rewind() {
 	b.stream, b.declared, b.read, b.Again = &b.whole, len(b.held), 0, nil
 }
 
-// Close lets go of the request's memory.
+// Close releases the request's memory.
 func (b *Reader) Close() {
 	b.Grant, b.stream, b.Again, b.held = nil, nil, nil, nil
 	b.whole.Reset(nil)

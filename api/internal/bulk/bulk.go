@@ -34,7 +34,7 @@ type Writer interface {
 	WriteAll(records []fsm.Record, statuses []fsm.Status) ([]node.ShardIndex, error)
 }
 
-// Request is a body, and what it is judged by.
+// Request is the body of a bulk request, with the rules by which its records are checked.
 type Request struct {
 	Body        io.Reader
 	Declared    int // its length in bytes; -1 if that is not known

@@ -139,8 +139,8 @@ func (s *scanner) titles(into *[][]byte) {
 	}
 }
 
-// BeginsList reports whether an object has a list of segments, which need not end within text, and no single segment.
-// It leaves text as it is.
+// BeginsList reports whether text begins an object that has a list of segments and no single segment. The list need not end
+// within text. BeginsList does not modify text.
 func BeginsList(text []byte) (listed bool) {
 	if bytes.IndexByte(text, '[') < 0 {
 		return false

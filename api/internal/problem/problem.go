@@ -125,12 +125,12 @@ func (k Kind) Explain(why string) string {
 	return why
 }
 
-// ReasonPrefix is why a title is beyond a token.
+// ReasonPrefix is the reason for refusing a title outside a token's prefix.
 func ReasonPrefix(t *access.Token) string {
 	return fmt.Sprintf("the token %q is limited to titles that begin with %q", t.Name, t.Prefix)
 }
 
-// ReasonOnlyAdds is why a removal or an upload is beyond a token with the role add.
+// ReasonOnlyAdds is the reason for refusing a removal or an upload to a token with the role add.
 func ReasonOnlyAdds(t *access.Token) string {
 	return fmt.Sprintf("the token %q may only add and renew memberships, and may not use uploads: use a token with the role write", t.Name)
 }

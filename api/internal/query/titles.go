@@ -19,9 +19,9 @@ const (
 	reasonTitlesTwice = "the parameter titles names a segment twice: name each once"
 )
 
-// DecodeTitles turns the values of ?titles=, as they were sent, into titles. A single value is a list: it
-// is split at its commas, or, where an encoder has escaped them all, at those. One of several values
-// is split too, unless mayExist says that it is a title.
+// DecodeTitles turns the raw values of ?titles= into titles. A single value is a list: it is split at its commas, or at its
+// escaped commas if an encoder has escaped them all. If there are several values, each is split too, unless mayExist says
+// that the whole value is a title.
 func (a *Asked) DecodeTitles(mayExist func(title []byte) bool) (reason string) {
 	values := a.Titles
 	if len(values) == 1 && !bytes.Contains(values[0], comma) {

@@ -69,7 +69,8 @@ type sample struct {
 // New returns an empty log.
 func New(logger *slog.Logger) *Log { return &Log{logger: ratelog.New(logger)} }
 
-// Add counts the rejections of a request. Its line in the log has nothing of the records, which may have IDs anywhere.
+// Add counts the rejections of a request. The line that it logs quotes nothing from the records, because any field may hold
+// a user ID.
 func (l *Log) Add(counts Counts, token string) {
 	for cause, n := range counts {
 		if n > 0 {

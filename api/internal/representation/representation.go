@@ -18,7 +18,7 @@ const gzipBytesMin = 1400
 // vary is one line, because some caches read only one. Every reply of the API depends on Origin.
 const vary = "Accept-Encoding, Origin"
 
-// Body is a body with its forms. It is immutable.
+// Body is the body of a reply, in plain and compressed form, with the entity tag of each form. It is immutable.
 type Body struct {
 	Plain  []byte
 	Fields []byte // of the header of a reply with Plain, as [Body.Reply] sets them
@@ -29,7 +29,7 @@ type Body struct {
 	zippedTag string
 }
 
-// New returns the forms of a body, which nobody may change.
+// New returns the [Body] for body, which must not be modified afterwards.
 func New(body []byte) *Body {
 	sum := sha256.Sum256(body)
 	text := hex.EncodeToString(sum[:16])
@@ -50,7 +50,7 @@ type Last struct {
 	last atomic.Pointer[Body]
 }
 
-// Of returns the representation of a body, which nobody may change.
+// Of returns the [Body] for body, which must not be modified afterwards.
 func (l *Last) Of(body []byte) *Body {
 	// The cached representation keeps its body alive, so the same address means the same body.
 	if r := l.last.Load(); r != nil && len(r.Plain) == len(body) && len(body) > 0 && &r.Plain[0] == &body[0] {
@@ -97,8 +97,9 @@ func namesTag(header, tag string) bool {
 	return false
 }
 
-// NamesVersion reports whether the lines of If-Match or If-None-Match name the tag with a text, which has no hyphen.
-// Proxies that compress a reply weaken its tag, or append the likes of -gzip. It still stands for the same version.
+// NamesVersion reports whether the lines of If-Match or If-None-Match contain the entity tag of version, which must have no
+// hyphen. It also accepts a tag that is weakened or has a suffix such as -gzip, because proxies that compress a reply make
+// those changes.
 func NamesVersion(lines [][]byte, version string) bool {
 	for _, line := range lines {
 		for listed := range strings.SplitSeq(string(line), ",") {

@@ -6,8 +6,8 @@ import "fmt"
 // outboxes, and its connections to the other nodes and to PostgreSQL.
 const ownFiles = 4096
 
-// Connections returns how many connections of clients a node admits if it may open filesMax files. The warning is ""
-// unless that is fewer than are configured.
+// Connections returns how many client connections a node admits if the process may open filesMax files. The warning is ""
+// unless the result is lower than the configured number.
 func Connections(configured, filesMax int) (admitted int, warning string) {
 	admitted = min(configured, filesMax-min(ownFiles, filesMax/2))
 	if admitted == configured {

@@ -13,7 +13,7 @@ import (
 	"headcount/internal/resource"
 )
 
-// Memory is the limits that a node may have, in bytes. Zero is none.
+// Memory holds the memory limits that apply to a node, in bytes. A limit of zero is not set.
 type Memory struct {
 	configured int64 // write.memory_bytes_max
 	hard       int64 // of the control group: above it, the kernel kills the process
@@ -31,8 +31,8 @@ func ReadMemory(root fs.FS, configured int64) Memory {
 	return m
 }
 
-// InForce returns the limit that a node plans with. The setting may override the high limit, but not the hard one: the node
-// would be killed before it refused a write.
+// InForce returns the memory limit that a node applies. write.memory_bytes_max may override the control group's high limit,
+// but not its hard limit: the node would be killed before it refused a write.
 func (m Memory) InForce() int64 { return lower(cmp.Or(m.configured, m.high), m.hard) }
 
 func lower(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
@@ -44,11 +44,11 @@ const (
 	machineSpare        = 256 << 20 // beside half of the process
 )
 
-// Findings returns what is wrong with the memory of a node, whose process takes so many bytes.
+// Findings returns what is wrong with the memory of a node whose process uses processBytes.
 func (m Memory) Findings(node string, processBytes int64) (found []finding.Finding) {
 	limit := m.InForce()
 	if allowed := lower(m.hard, m.high); allowed > 0 && m.configured > allowed {
-		f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but its container or service allows only %d MiB; it plans with %d MiB",
+		f := finding.New(finding.MemoryCapped, "write.memory_bytes_max is %d MiB, but the node's container or service allows only %d MiB; the node uses a limit of %d MiB",
 			m.configured>>20, allowed>>20, limit>>20)
 		found = append(found, f.On(node))
 	}

@@ -19,23 +19,24 @@ import (
 // lookTimeout bounds [Place.Last]. Giving up costs at most one backup too many.
 const lookTimeout = 10 * time.Second
 
-// Place is a [backup.Dir] whose path may be a URL of S3. Each call reads AWS's files anew, so keys can be rotated.
+// Place is a [backup.Dir] whose path may be an S3 URL. Each call reads the AWS configuration files again, so keys can be
+// rotated.
 type Place backup.Dir
 
 var anyURL = regexp.MustCompile(`^\w+://`)
 
-// Check finds what is wrong with the path of a place, without going there.
+// Check validates the path of a [Place], without accessing the directory or the store.
 func Check(ctx context.Context, path string) error {
 	if s3.IsURL(path) {
 		return s3.Check(ctx, path)
 	}
 	if scheme := anyURL.FindString(path); scheme != "" {
-		return fmt.Errorf("%s is taken for a local directory: write s3://, and name the store in AWS_ENDPOINT_URL", scheme)
+		return fmt.Errorf("%s is taken for a local directory: for an object store, use an s3:// URL, and set AWS_ENDPOINT_URL to the store's address", scheme)
 	}
 	return nil
 }
 
-// Last returns the latest backup, or the zero value. [Place.Add] tells what is wrong with the place.
+// Last returns the latest backup, or the zero value if it finds none. It ignores errors, which [Place.Add] reports.
 func (p Place) Last(ctx context.Context) (last backup.File) {
 	if !s3.IsURL(p.Path) {
 		if files := backup.Dir(p).List(); len(files) > 0 {
@@ -53,8 +54,8 @@ func (p Place) Last(ctx context.Context) (last backup.File) {
 	return last
 }
 
-// Add writes a backup, and then removes the oldest until so many are left. Even with an error, it returns the latest
-// backup that it has come to know of.
+// Add writes a backup, and then removes the oldest backups until keep are left. It returns the latest backup that it knows
+// of, even with an error.
 func (p Place) Add(ctx context.Context, at time.Time, keep int, write func(io.Writer) error) (last backup.File, err error) {
 	if !s3.IsURL(p.Path) {
 		err = errors.Join(Check(ctx, p.Path), backup.Dir(p).Add(at, keep, write)) // a misplaced backup is better than none
@@ -70,7 +71,7 @@ func (p Place) Add(ctx context.Context, at time.Time, keep int, write func(io.Wr
 	}
 	last, _ = f.file(key)
 	if err := f.prune(ctx, key, keep); err != nil {
-		return last, fmt.Errorf("%s was written, but older ones remain: %w", last.Path, err)
+		return last, fmt.Errorf("%s was written, but older backups could not be removed: %w", last.Path, err)
 	}
 	return last, nil
 }

@@ -40,7 +40,7 @@ func TestOnlyOurOlderBackupsArePrunedAndOnlyAfterASuccess(t *testing.T) {
 	add(2, nil, "", 1, 2)
 	add(3, errors.New("no majority"), "no majority", 1, 2)
 	server.Refuse(t, func(r *http.Request) bool { return r.Method == http.MethodDelete })
-	add(4, nil, "was written, but older ones remain", 1, 2, 4)
+	add(4, nil, "was written, but older backups could not be removed", 1, 2, 4)
 	server.Refuse(t, func(r *http.Request) bool { return r.URL.Query().Has("uploads") })
 	add(8, nil, "", 4, 8)
 

@@ -53,7 +53,7 @@ func (n Node) Run(ctx context.Context, say func(format string, args ...any)) err
 			say("node %s ended (%s): it starts again in %v, see %s", n.ID, command.ProcessState, restartAfter, n.Log)
 		case <-ctx.Done():
 			notice := time.AfterFunc(stopNotice, func() {
-				say("node %s was asked to end: in %v at the latest it is killed", n.ID, stopTimeout-stopNotice)
+				say("node %s was asked to stop, and will be killed if it is still running in %v", n.ID, stopTimeout-stopNotice)
 			})
 			// After SIGINT a node ends without http.stop_delay. The notice has told of a kill.
 			_ = child.Stop(syscall.SIGINT, stopTimeout, p)
@@ -73,7 +73,8 @@ func (n Node) refusal() string {
 	return ""
 }
 
-// Postgres starts a running server again when it fails, with the options that it was started with. stop ends it.
+// Postgres watches a running server, and restarts it with the options o whenever it exits. Calling stop ends the watching
+// and stops the server.
 func Postgres(server *pglocal.Server, o pglocal.Options, say func(format string, args ...any)) (stop func()) {
 	url := server.URL()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -86,7 +87,7 @@ func Postgres(server *pglocal.Server, o pglocal.Options, say func(format string,
 			case <-ctx.Done():
 				return
 			}
-			say("postgres: it does not run, and starts again in %v, see %s", restartAfter, o.Dir)
+			say("postgres: the server has stopped, and starts again in %v, see %s", restartAfter, o.Dir)
 			server.Stop() // gives the directory back
 			if wait.Pause(ctx, restartAfter); ctx.Err() != nil {
 				return

@@ -8,7 +8,7 @@ import (
 	"github.com/parquet-go/parquet-go/format"
 )
 
-// Kind is what the values of a column are.
+// Kind is the type of a column's values.
 type Kind int
 
 // The kinds.
@@ -44,7 +44,7 @@ func (f *File) newColumn(top *parquet.Column) (c column, err error) {
 	c.name = top.Name()
 	all := leaves(top)
 	if len(all) != 1 || all[0].MaxRepetitionLevel() != min(all[0].Depth()-1, 1) && !(top.Leaf() && top.Repeated()) {
-		return c, fmt.Errorf("the column %q is a struct, a map or a list of such: select the field that is meant when you write the file", c.name)
+		return c, fmt.Errorf("the column %q is a struct, a map or a list of nested values: select the field that you need when you write the file", c.name)
 	}
 	c.leaf = all[0]
 	t := c.leaf.Type()

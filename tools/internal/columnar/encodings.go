@@ -78,7 +78,7 @@ func checkEncoded(t parquet.Type, encoding format.Encoding, data []byte, count i
 		}
 	case format.RLE:
 		if t.Kind() != parquet.Boolean {
-			return fmt.Errorf("a page of %s is in the encoding of truth values", t.Kind())
+			return fmt.Errorf("a page of %s uses an encoding that is only for booleans", t.Kind())
 		}
 		err = checkBooleanRuns(data, count)
 	case format.DeltaBinaryPacked:
@@ -88,7 +88,7 @@ func checkEncoded(t parquet.Type, encoding format.Encoding, data []byte, count i
 	case format.DeltaByteArray:
 		err = checkPrefixes(data, count)
 	default:
-		err = unreadable(fmt.Sprintf("it is in the encoding %s, which is not read: write it in another", encoding))
+		err = unreadable(fmt.Sprintf("it is in the encoding %s, which is not supported: write the file with another encoding", encoding))
 	}
 	return err
 }

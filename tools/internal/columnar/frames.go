@@ -41,7 +41,7 @@ const (
 	arrowTime, arrowTimestamp, arrowDuration           = 9, 10, 18
 )
 
-var errArrowSchema = damaged(errors.New("its ARROW:schema, which says what its integers mean, cannot be read"))
+var errArrowSchema = damaged(errors.New("the file's ARROW:schema metadata, which says what its integer columns mean, cannot be read"))
 
 // arrowTimes returns how to read the columns that are times according to the key "ARROW:schema", where they are stored
 // as plain integers.

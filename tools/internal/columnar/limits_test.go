@@ -55,7 +55,7 @@ func TestWhatAnEncodingOrATypeDoesNotAllowIsReadRightOrRefused(t *testing.T) {
 		{pair, format.DeltaByteArray, twoDeltas(0, 0, 0) + twoDeltas(2, 0, 0) + "abcd", "[[ab]] [[cd]]"},
 		{pair, format.DeltaByteArray, twoDeltas(0, 0, 0) + twoDeltas(1, 2, 2) + "abcd", "length of its type"},
 		{parquet.Leaf(parquet.DoubleType), format.DeltaBinaryPacked, twoDeltas(0, 1, 1), "is damaged"},
-		{parquet.Int(32), format.RLE, "\x02\x00\x00\x00\x04\x01", "encoding of truth values"},
+		{parquet.Int(32), format.RLE, "\x02\x00\x00\x00\x04\x01", "only for booleans"},
 		{parquet.Int(32), format.RLEDictionary, "\x21\x04\x00" + zero, "numbers of 33 bits"},
 		{parquet.Int(32), format.ByteStreamSplit, twoNumbers + zero, "size that it claims"},
 		{parquet.Optional(parquet.Int(32)), format.Plain, "\x02\x00\x00\x00\x04\x02" + twoNumbers, "1 is the highest"},
@@ -118,7 +118,7 @@ func TestIntegersMeanWhatArrowsSchemaSays(t *testing.T) {
 	for name, want := range map[string]string{"int64": "[1500]", "duration[ms]": "[2]", "timestamp[us]": "[1]", "time32[s]": "type TIME"} {
 		wantRead(t, file(name, arrowSchema), want)
 	}
-	wantRead(t, file("int64", arrowSchema[:80]), "its ARROW:schema")
+	wantRead(t, file("int64", arrowSchema[:80]), "ARROW:schema metadata")
 	sound, _ := base64.StdEncoding.DecodeString(arrowSchema)
 	whole := file("int64", arrowSchema)
 	for i := range sound {

@@ -21,7 +21,7 @@ type Cell struct {
 	Nanoseconds int64 // to add to the last of Times, which are rounded up: 0 or less
 }
 
-// Rows reads the rows of a file in order. It is of no use after an error.
+// Rows reads the rows of a file in order. It must not be used after an error.
 type Rows struct {
 	file    *File
 	columns []pages

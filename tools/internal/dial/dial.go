@@ -18,8 +18,8 @@ import (
 // RetriesMax is how often a command repeats a request, so that it outlasts an election.
 const RetriesMax = 5
 
-// Credentials are what a command shows to nodes, and whom it trusts. The zero value is none, and the system's
-// authorities.
+// Credentials are what a command authenticates with, and the certificate authorities that it trusts. The zero value sends no
+// credentials, and trusts the system's authorities.
 type Credentials struct {
 	Token string
 	CA    string // path of the authorities

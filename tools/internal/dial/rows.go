@@ -10,7 +10,7 @@ import (
 	"headcount/internal/pg/compare"
 )
 
-// Rows returns the lookup of a [compare.Cluster] that is asked through its API.
+// Rows returns a function that looks up memberships through the HTTP API, for an implementation of [compare.Cluster].
 func Rows(headcount *client.Client) func(ctx context.Context, ids []string, latest bool) ([]compare.Row, error) {
 	return func(ctx context.Context, ids []string, latest bool) (rows []compare.Row, _ error) {
 		var options []client.ReadOption

@@ -12,7 +12,7 @@ import (
 
 const progressPause = 100 * time.Millisecond // between two drawings
 
-// Bar is a progress bar on a terminal, and nothing elsewhere. Errors of drawing are ignored.
+// Bar is a progress bar. It draws nothing unless its output is a terminal, and it ignores errors in drawing.
 type Bar struct {
 	bar *progressbar.ProgressBar // nil: not on a terminal
 
@@ -29,7 +29,8 @@ func terminal(out io.Writer) *os.File {
 	return nil
 }
 
-// NewByteBar starts a bar of so many bytes, which asks at how far they are read. It is for one goroutine.
+// NewByteBar starts a bar for reading size bytes. The bar calls at to learn how many have been read. It is not safe for
+// concurrent use.
 func NewByteBar(out io.Writer, doing string, size int64, at func() (doing string, read int64)) Bar {
 	if terminal(out) == nil {
 		return Bar{}
@@ -41,7 +42,7 @@ func NewByteBar(out io.Writer, doing string, size int64, at func() (doing string
 	)}
 }
 
-// NewBar starts a bar of so many steps, -1: unknown. Any goroutine may add to it.
+// NewBar starts a bar with the given number of steps, or -1 if that number is unknown. Any goroutine may add to the bar.
 func NewBar(out io.Writer, doing string, steps int64) Bar {
 	file := terminal(out)
 	if file == nil {

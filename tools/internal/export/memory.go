@@ -33,8 +33,8 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 	return memberlists.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
 }
 
-// Replaced reports whether a segment of the expression was emptied or replaced since its last call. So the first call must come
-// before the wait for the copy.
+// Replaced reports whether a segment of the expression was emptied or replaced since the previous call of Replaced. The
+// first call must therefore come before the wait for PostgreSQL to catch up.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
 	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression.String(), m.version)
 	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {
@@ -53,6 +53,6 @@ func (m *memory) report(out io.Writer) {
 	}
 	fmt.Fprintf(out, "left out %s whom PostgreSQL still lists, but the cluster excludes\n", display.Counted(m.withheld, "user"))
 	if m.unanswered {
-		fmt.Fprintln(out, "warning: POST /audience/replaced is not answered, so if a segment was replaced meanwhile, export again")
+		fmt.Fprintln(out, "warning: POST /audience/replaced is not answered, so the export cannot tell whether a segment was replaced while it ran: if one was, export again")
 	}
 }

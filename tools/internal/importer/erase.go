@@ -16,8 +16,8 @@ import (
 	"headcount/tools/internal/source"
 )
 
-// EraseOptions says whom [Erase] erases. Of the Options it takes URL, As, From, File, Refused, DryRun and Out, and
-// WaitForCopy has it look for the users' rows. From gives only IDs: see [source.File.IDsOnly].
+// EraseOptions says which users [Erase] erases. Of the Options, Erase uses URL, As, From, File, Refused, DryRun and Out.
+// With WaitForCopy, it also checks PostgreSQL for rows of the users. From gives only IDs: see [source.File.IDsOnly].
 type EraseOptions struct {
 	Options
 	Suppress time.Duration // or [client.Forever]; 0: the users may be added again
@@ -37,10 +37,11 @@ type eraser struct {
 	opted   string   // a title that an audience excludes, and that has lost a member
 }
 
-// Erase erases the users of a source. It reads and checks all of it first, so that a file which is misread erases nobody.
-// It does not slow down for the copy, because lists leave out whoever memory has erased.
+// Erase erases the users of a source. It reads and checks the whole source first, so that a misread file erases nobody. It
+// does not slow down for the copy in PostgreSQL, because member lists omit the users whom the cluster has erased.
 //
-// The receipt is nil unless all users were erased. There may be an error all the same, if PostgreSQL still has some.
+// The receipt is nil unless all users were erased. Erase may return both a receipt and an error, if PostgreSQL still has
+// rows of some of the users.
 func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 	m, err := dialImporter(o.Options)
 	if err != nil {

@@ -38,12 +38,12 @@ func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title s
 		err = flush()
 	}
 	if err != nil {
-		return fmt.Sprintf("and it may still have users whom the audience excludes: %v", err)
+		return fmt.Sprintf("and the segment may still have users whom the audience excludes: %v", err)
 	}
 	if removed == 0 {
 		return fmt.Sprintf("and nobody was taken out, so %q is as it was", title)
 	}
-	return fmt.Sprintf("and it has lost %s whom the audience excludes", display.Counted(removed, "user"))
+	return fmt.Sprintf("and the segment has lost %s whom the audience excludes", display.Counted(removed, "user"))
 }
 
 func (m *importer) removeExcluded(ctx context.Context, e audience.Expr, title string, ids []string) (removed int64, _ error) {

@@ -327,7 +327,7 @@ func (m *importer) refuse(e entry, why string) error {
 		_, err = m.refusals.Write(append(line, '\n'))
 	}
 	if err != nil {
-		return fmt.Errorf("writing what was refused: %w", err)
+		return fmt.Errorf("writing the refused records: %w", err)
 	}
 	return nil
 }

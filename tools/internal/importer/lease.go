@@ -169,7 +169,7 @@ func (m *importer) endLease(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()
 	if err := l.upload.End(ctx); err != nil {
-		m.say("warning: the cluster keeps the upload and its temporary segments until its lease is over: %v", err)
+		m.say("warning: the cluster keeps the upload and its temporary segments until the upload's lease expires: %v", err)
 	}
 }
 

@@ -35,7 +35,7 @@ func (o *output) say(format string, args ...any) {
 	fmt.Fprintf(o.to, format+"\n", args...)
 }
 
-// Write lets others print beside the goroutines that call say.
+// Write implements [io.Writer]. It may be called concurrently with say.
 func (o *output) Write(p []byte) (int, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -28,7 +28,7 @@ type Receipt struct {
 	PurgedBy  time.Time `json:"purgedBy,omitzero"`   // see cluster.purge_within; only with RowsGone and RowsOff
 }
 
-// Rows is what PostgreSQL has of erased users.
+// Rows describes the rows that PostgreSQL still has for erased users.
 type Rows string
 
 // The values of [Receipt.Postgres].

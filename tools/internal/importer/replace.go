@@ -159,7 +159,7 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 		case replaced == 0:
 			return fmt.Errorf("%w; stopped at %q, and nothing was replaced before it", err, title)
 		default:
-			return fmt.Errorf("%w; stopped at %q: %d of %d segments were replaced, as listed above, and those after it in the order of titles are as they were: start the import again to replace all",
+			return fmt.Errorf("%w; stopped at %q: %d of %d segments were replaced, as listed above, and the segments whose titles sort after it are unchanged: start the import again to replace all",
 				err, title, replaced, len(titles))
 		}
 	}

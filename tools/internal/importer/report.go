@@ -79,7 +79,7 @@ func (m *importer) remarks() {
 		fmt.Fprintf(m.output, "left out %s that newer writes have superseded\n", m.counted(m.total.Superseded))
 	}
 	if m.total.Expired > 0 && m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
-		fmt.Fprintln(m.output, `warning: all memberships had expired, so none counts: if the column has the times of events, add the lifetime to them, or say "--columns ,,-" and --expires-in`)
+		fmt.Fprintln(m.output, `warning: all memberships had expired, so none counts: if the expiry column holds the times of events, add the lifetime to those times, or say "--columns ,,-" and --expires-in`)
 	}
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.output, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
@@ -92,7 +92,7 @@ func (m *importer) remarks() {
 		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
 	if m.neverRefused {
-		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 refuse the expiry never as too far ahead: upgrade them, or give an expiry")
+		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 refuse the expiry \"never\" as too far ahead: upgrade them, or give an expiry")
 	}
 	if m.permanent > 0 {
 		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))
@@ -168,7 +168,7 @@ func dryRun(ctx context.Context, o Options) (err error) {
 	fmt.Fprintf(o.Out, "dry run: %s would be posted, and %d refused\n", m.counted(m.read-m.refused), m.refused)
 	m.remarks()
 	if len(titles) > defaultSegmentsMax {
-		fmt.Fprintf(o.Out, "warning: there are more than %d segments: a cluster refuses those beyond unless cluster.segments_max is raised\n", defaultSegmentsMax)
+		fmt.Fprintf(o.Out, "warning: there are more than %d segments: a cluster refuses the extra segments unless cluster.segments_max is raised\n", defaultSegmentsMax)
 	}
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)

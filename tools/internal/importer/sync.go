@@ -53,7 +53,7 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
 		}
 		if m.shrunk > 0 {
-			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% refuses that", title, largeLoss)
+			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% would refuse such a sync", title, largeLoss)
 		}
 		return err
 	})
@@ -105,7 +105,7 @@ func (m *importer) requireExclusions(ctx context.Context, excluded []string) err
 		if count, err := m.headcount.Count(ctx, title, client.Linearizable()); err != nil {
 			return err
 		} else if count == 0 {
-			return fmt.Errorf("the audience excludes the segment %q, which has no members: bring them back as docs/RECOVERY.md says, or leave out --require-exclusions if that is right", title)
+			return fmt.Errorf("the audience excludes the segment %q, which has no members: restore its members as docs/RECOVERY.md says, or leave out --require-exclusions if the segment is meant to be empty", title)
 		}
 	}
 	return nil

@@ -19,7 +19,7 @@ import (
 	"headcount/tools/internal/columnar"
 )
 
-// Set is the parts of one import, in the order in which to read them.
+// Set holds the files of one import, in the order in which to read them.
 type Set struct {
 	Parts      []Part
 	LeftOut    []string // names of what is hidden, and is not known to hold no records
@@ -141,7 +141,7 @@ func stamp(path string, info fs.FileInfo) string {
 
 func (l *lister) addFolder(ctx context.Context, path string, info fs.FileInfo, above []fs.FileInfo) error {
 	if slices.ContainsFunc(above, func(folder fs.FileInfo) bool { return os.SameFile(folder, info) }) {
-		return fmt.Errorf("%s is a link to a folder that it is in: remove it, or name the files", shown(path))
+		return fmt.Errorf("%s is a link to a folder that contains the link: remove the link, or name the files", shown(path))
 	}
 	l.Single = false
 	entries, err := os.ReadDir(path)

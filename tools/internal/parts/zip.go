@@ -134,7 +134,7 @@ func checkInner(ctx context.Context, inner Part, room *int64) error {
 	defer func() { _ = file.Close() }() // it was only read
 	directory, err := zip.NewReader(file, inner.Size)
 	if err != nil || !isWorkbook(directory) {
-		return errors.New("it is an archive or a workbook within an archive, and no complete .xlsx: unpack the outer one")
+		return errors.New("it is an archive or a workbook within an archive, and not a complete .xlsx: unpack the outer archive")
 	}
 	return checkWorkbook(ctx, directory, inner.Size, room)
 }

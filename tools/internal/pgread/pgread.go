@@ -21,7 +21,7 @@ func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(p
 	return pgx.BeginTxFunc(ctx, c, snapshot(c, zone), read)
 }
 
-// Start begins such a snapshot, which the caller rolls back.
+// Start begins a transaction like that of [Snapshot]. The caller must roll it back.
 func Start(ctx context.Context, c *pgx.Conn, zone *time.Location) (pgx.Tx, error) {
 	return c.BeginTx(ctx, snapshot(c, zone))
 }
@@ -32,8 +32,8 @@ func snapshot(c *pgx.Conn, zone *time.Location) pgx.TxOptions {
 	return o
 }
 
-// AwaitCopy waits until PostgreSQL has what the cluster has now, and reports whether it does by the deadline. A
-// table that the cluster does not write to is taken as it is.
+// AwaitCopy waits until PostgreSQL has caught up with the cluster's current state, and reports whether it did so by the
+// deadline. It does not wait for a table that the cluster does not write to.
 func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn, deadline time.Time) (bool, error) {
 	then, err := headcount.Cluster(ctx)
 	if err != nil {

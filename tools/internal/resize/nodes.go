@@ -31,8 +31,8 @@ func Join(ctx context.Context, headcount *client.Client, id, address string, pro
 	return watchJoin(ctx, headcount, id, progress)
 }
 
-// ReplaceNode adds a node in the place of another. The old one begins to leave as soon as the new one can take its
-// replicas, so no shard splits for a node that the cluster has only for the moment.
+// ReplaceNode adds a node in the place of another. The old node begins to leave as soon as the new node can take its
+// replicas, so that the temporary extra node does not cause a shard to split.
 func ReplaceNode(ctx context.Context, headcount *client.Client, old, id, address string, progress io.Writer) error {
 	status, err := clusterStatus(ctx, headcount)
 	if err != nil {

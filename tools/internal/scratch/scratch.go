@@ -24,7 +24,7 @@ func File() (*os.File, error) {
 	return file, nil
 }
 
-// Explain says what to do about an error in making or writing such a file.
+// Explain adds advice to an error from creating or writing a temporary file.
 func Explain(err error) error {
 	return fmt.Errorf("writing a temporary file: %w: set TMPDIR to a directory with enough space", err)
 }

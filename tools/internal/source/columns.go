@@ -180,7 +180,7 @@ func (f *File) columnsUsage() string {
 
 // checkMeantForAll refuses a column that singles out records or memberships, in a file all of whose users are to go.
 func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
-	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all"
+	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all records"
 	switch {
 	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
 	case hasRole && r == roleRemove, marksRecords(column):

@@ -174,7 +174,7 @@ func (c *csvRows) judge(row *cut, line int) (problem string, err error) {
 
 // openQuote ends an import, since an open quote may hide any number of records.
 func openQuote(line int) error {
-	return fmt.Errorf("line %d: a quote opens there or soon after, and is closed in another line or never: correct the file, since the quoted text may contain records", line)
+	return fmt.Errorf("line %d: a quote opens in this line or soon after, and is closed in another line or never: correct the file, since the quoted text may contain records", line)
 }
 
 // swallows reports whether a field seems to contain other records, because of an open quote: it

@@ -42,8 +42,8 @@ func (f *File) doubtRecord(r *rawRecord, w warning, format string, args ...any) 
 	}
 }
 
-// FindDoubt reads ahead if the options ask for removals, so that a doubt stops an import before its first write. It passes over
-// pipes, which can be read only once, and leaves all other errors to the import.
+// FindDoubt reads ahead if the options ask for removals, so that input which may remove the wrong users stops an import
+// before its first write. It skips pipes, which can be read only once, and leaves all other errors to the import.
 func (f *Files) FindDoubt(ctx context.Context) error {
 	if !f.like.isStrict() || f.HasPipe() {
 		return nil

@@ -181,7 +181,7 @@ func TestMarksThatMayBeMisread(t *testing.T) {
 		values []string
 	}{
 		"error: in/deleted=t/a.csv: the name of its folder: the --remove-if column contains": {tree{"in/deleted=t/a.csv": "id\nu1\n"}, []string{"true"}},
-		"in/a.csv: line 2: its removal is":                                                 {tree{"in/a.csv": "id,deleted\nu1,9999-12-31\n"}, nil},
+		"in/a.csv: line 2: its removal field is":                                             {tree{"in/a.csv": "id,deleted\nu1,9999-12-31\n"}, nil},
 	} {
 		c.files.enter(t)
 		like.Notes, like.RemoveIf = new(source.Notes), &source.Removal{Values: c.values}

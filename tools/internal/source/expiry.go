@@ -60,7 +60,7 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 	}
 	switch at = cmp.Or(client.UnixSeconds(end.At(now)), v.Expiry); {
 	case at == 0 && !r.noExpiry:
-		return 0, problemNoExpiry + "; --expires-in 30d is for those that have none", nil
+		return 0, problemNoExpiry + "; --expires-in 30d sets an expiry for the records that have none", nil
 	case v.ExpiryMax != 0:
 		at = min(at, v.ExpiryMax)
 	}
@@ -119,13 +119,13 @@ func (v *Values) instant(text string) (seconds int64, problem string, err error)
 	case meansNever(text, err):
 		return record.Never, "", nil
 	case scaled:
-		return 0, fmt.Sprintf("its expiry %.40s is not between the years 2000 and 9999 in the unit of --expiry-unit: say another, or leave it out for seconds", text), nil
+		return 0, fmt.Sprintf("its expiry %.40s is not between the years 2000 and 9999 in the unit of --expiry-unit: give another unit, or leave out the flag for seconds", text), nil
 	case errors.Is(err, timeparse.ErrOrder):
 		return 0, "", fmt.Errorf("its expiry %w, or say --date-order dmy or mdy", err)
 	case errors.Is(err, timeparse.ErrUnit):
 		return 0, fmt.Sprintf("its expiry %v, or say --expiry-unit ms", err), nil
 	case errors.Is(err, timeparse.ErrLength) && dayNumber.MatchString(text):
-		return 0, fmt.Sprintf("its expiry %v; if it is a spreadsheet's number of a day, show that column as dates before you save it", err), nil
+		return 0, fmt.Sprintf("its expiry %v; if it is a spreadsheet's serial number for a date, format that column as dates before you save the file", err), nil
 	case errors.Is(err, timeparse.ErrLength):
 		return 0, fmt.Sprintf("its expiry %v; if it is a length of time, call its column expires_in, or say --expires-in", err), nil
 	}

@@ -23,7 +23,8 @@ const (
 	JSON      Format = "ndjson" // objects, one a line, in an array, or one after the other
 )
 
-// File is memberships in a file, as spreadsheets, databases, programs and people write them.
+// File is a [Source] of the memberships in one file, which a spreadsheet, a database, a program or a person may have
+// written.
 type File struct {
 	From       io.Reader
 	Path       string // for Name
@@ -56,7 +57,7 @@ type File struct {
 	clock int64 // of a stream: the Unix time from which Expiry and ExpiryMax count
 }
 
-// Name implements [Source]. State files keep it, so an option that is not set must not change it.
+// Name implements [Source]. State files store the name, so an option that is not set must not change the name.
 func (f *File) Name() string {
 	expiry, capped := min(f.Expiry, 1), min(f.ExpiryMax, 1) // an import that continues gives the rest later ones
 	name := fmt.Sprintf("%s %s by %q %q %q in %s {Instants:%+v Segment:%s Expiry:%d LowerCase:%t Verbatim:%t}",
@@ -155,7 +156,7 @@ func parseMark(mark string) (int64, error) {
 	}
 	n, err := strconv.ParseInt(mark, 10, 64)
 	if err != nil || n < 0 {
-		return 0, fmt.Errorf("the mark %q is not a number: delete the state file to start from the beginning", mark)
+		return 0, fmt.Errorf("the saved position %q is not a number: delete the state file to start from the beginning", mark)
 	}
 	return n, nil
 }

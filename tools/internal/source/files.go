@@ -14,7 +14,7 @@ import (
 	"headcount/tools/internal/parts"
 )
 
-// Files is memberships in files, folders of files and zip archives. Each file has its own format and header.
+// Files is a [Source] of the memberships in files, folders and zip archives. Each file has its own format and header.
 type Files struct {
 	like File
 	set  *parts.Set
@@ -51,7 +51,8 @@ func OpenFiles(ctx context.Context, paths []string, like File) (*Files, error) {
 // Close frees the archives and temporary files.
 func (f *Files) Close() { f.set.Close() }
 
-// Only returns the name of the file if just one was named. Else it is "", and places and errors name their files.
+// Only returns the name of the file if just one file was named. Otherwise it returns "", and each record's place and each
+// error includes the name of its file.
 func (f *Files) Only() string {
 	if f.set.Single {
 		return f.set.Parts[0].Name
@@ -75,14 +76,14 @@ func (f *Files) HasPipe() bool {
 // Covers reports whether a path is one of the files, or in one of the folders.
 func (f *Files) Covers(path string) bool { return f.set.Covers(path) }
 
-// Name implements [Source]. It changes with the set of files, and with the size or the time of any.
+// Name implements [Source]. The name changes with the set of files, and with the size or the modification time of any file.
 func (f *Files) Name() string { return f.like.Name() }
 
 // Estimate implements [Source].
 func (f *Files) Estimate(context.Context) int64 { return -1 }
 
-// Read implements [Source]. A mark is the number of a file, a colon and the mark within that file. With a single file
-// it is only the last.
+// Read implements [Source]. A mark is the number of a file, a colon and the mark within that file. With a single file, it is
+// only the mark within that file.
 func (f *Files) Read(ctx context.Context, mark string, take func(Found) error) error {
 	if err := f.readParts(ctx, mark, take); err != nil || mark != "" {
 		return err

@@ -258,7 +258,7 @@ func TestHiveFoldersAreColumns(t *testing.T) {
 		{folder: "segment=__HIVE_DEFAULT_PARTITION__", want: "FILE: PLACE: its segment is null in the name of its folder"},
 		{folder: "segment=s", segment: "vip", want: `error: FILE: its folder says that the segment is "s", and --segment says "vip"`},
 		{folder: "segment=a/title=b", want: "error: FILE: the names of its folders: the columns"},
-		{folder: "remove=perhaps/segment=s", want: "error: FILE: the name of its folder: its removal is"},
+		{folder: "remove=perhaps/segment=s", want: "error: FILE: the name of its folder: its removal field is"},
 		{folder: "audience=vip", want: "error: FILE: there is no column for the segment"},
 	} {
 		for place, content := range map[string]string{"line 2": "user_id\nu1\n", "row 1": asParquet(t, idRow{"u1"})} {
@@ -335,7 +335,7 @@ func TestWhatCannotBeReadIsNamed(t *testing.T) {
 	if err := os.Symlink(".", "out/loop"); err != nil {
 		t.Fatal(err)
 	}
-	wantShort(t, "loop", inShort(readFiles(t, withEnd, "", "out")), "error: out/loop is a link to a folder that it is in")
+	wantShort(t, "loop", inShort(readFiles(t, withEnd, "", "out")), "error: out/loop is a link to a folder that contains the link")
 }
 
 func TestEveryFormatComesThroughAPipe(t *testing.T) {

@@ -91,7 +91,7 @@ var surelyAnID = regexp.MustCompile(`^([1-9]\d*|[[:xdigit:]-]{16,}|[\w.+-]+@[\w.
 // noHeader says why a row does not name the columns, and what to do.
 func (f *File) noHeader(h header) error {
 	if h.names == nil {
-		return errors.New("none of the first lines can be read as names of columns: write them in the first line, or say them with --header")
+		return errors.New("none of the first lines can be read as names of columns: write them in the first line, or give them with --header")
 	}
 	shown := fmt.Sprintf("%.200q", h.names)
 	if strings.ContainsAny(strings.Join(h.names, ""), "\r\n") {

@@ -83,7 +83,7 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 	case err == io.EOF:
 		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns or --where; the first record has %.200q", sought[0], first)
 	case errors.Is(err, errSearchedEnough):
-		return fmt.Errorf("there is no field %q in the first %d MiB, and nothing of that part was posted: correct --columns or --where, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
+		return fmt.Errorf("there is no field %q in the first %d MiB, and none of the records in that part was posted: correct --columns or --where, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
 	}
 	return err
 }

@@ -79,11 +79,11 @@ func (f *File) name(found *Found, r *rawRecord, what role, written string, isTex
 		}
 		switch {
 		case !isText && noValue(text):
-			found.refuse(fmt.Sprintf("its %s is %s, which stands for no value: --verbatim takes it for a name", what, text))
+			found.refuse(fmt.Sprintf("its %s is %s, which stands for no value: use --verbatim if it is a real name", what, text))
 		case what == roleSegment && (text == "undefined" || text == "[object Object]"):
 			f.Notes.warn(warnPlaceholderTitle, "the segment %q may stand for no value, and is taken for a title: --where leaves such records out", text)
 		case f.Notes.wants(warnInvisible) && !isASCII(text) && strings.ContainsFunc(text, isStray):
-			f.Notes.warn(warnInvisible, "the %s %+.130q has an invisible character within it, so it differs from the name that it looks like: correct the file if they are the same", what, text)
+			f.Notes.warn(warnInvisible, "the %s %+.130q has an invisible character within it, so it differs from the name that it looks like: correct the file if both names are meant to be the same", what, text)
 		}
 	}
 	if r.mayBeHalved && strings.ContainsRune(text, utf8.RuneError) {
@@ -93,7 +93,7 @@ func (f *File) name(found *Found, r *rawRecord, what role, written string, isTex
 		text = fromSheetText(text)
 	}
 	if !isText && !f.Verbatim && strings.HasPrefix(text, "'") {
-		f.Notes.warn(warnApostrophe, "the %s %.130q keeps its apostrophe: if the file was exported with --for-spreadsheets, call the column of its IDs 'id again", what, text)
+		f.Notes.warn(warnApostrophe, "the %s %.130q keeps its apostrophe: if the file was exported with --for-spreadsheets, rename the ID column back to 'id (with the apostrophe)", what, text)
 	}
 	return text
 }
@@ -112,7 +112,7 @@ func (f *File) doubtID(found *Found) {
 	switch surely, perhaps := placeholders[found.ID]; {
 	case found.Problem != "":
 	case surely:
-		found.refuse("its ID is a placeholder that programs write for a user without one, or the hash of such a placeholder: --verbatim takes it for a name")
+		found.refuse("its ID is a placeholder that programs write for a user without one, or the hash of such a placeholder: use --verbatim if it is a real ID")
 	case perhaps || noValue(found.ID):
 		f.Notes.warn(warnPlaceholderID, "the ID %q may stand for no value, and is taken for a user: --where leaves such records out", found.ID)
 	case f.Notes.wants(warnListOfIDs) && mayListIDs(found.ID):
@@ -136,9 +136,9 @@ func (f *File) checkErased(found *Found) {
 	case mayListIDs(found.ID), strings.Trim(found.ID, ",;|") != found.ID:
 		found.refuse("its ID looks like several fields: say --delimiter, or --verbatim if it is one ID")
 	case strings.Contains(found.ID, "@") && (strings.HasSuffix(found.ID, ">") || strings.HasPrefix(found.ID, "mailto:")):
-		found.refuse("its ID has more than the address: write only that, or say --verbatim if the cluster has the ID in this form")
+		found.refuse("its ID has more than the address: write only the email address, or say --verbatim if the cluster has the ID in this form")
 	case !strings.ContainsAny(found.ID, "@0123456789") && mayNameIDs(found.ID):
-		found.refuse("its ID looks like the name of a column: delete what stands above the names, or say --verbatim if it is an ID")
+		found.refuse("its ID looks like the name of a column: delete the lines above the column names, or say --verbatim if it is an ID")
 	}
 }
 

@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// Notes is what the files of one import have told about how they are read, so that each thing is said once and not
-// once a file. What is new goes out with the next [Found]. The zero value has told nothing, and a nil one never does.
-// It is used by one goroutine.
+// Notes records the messages already given about how the files of one import are read, so that each message appears once per
+// import and not once per file. A new message is attached to the next [Found]. The zero value is ready to use, and a nil
+// Notes gives no messages. It is not safe for concurrent use.
 type Notes struct {
 	taken  map[column]bool
 	warned [warningCount]bool

@@ -67,7 +67,7 @@ func (n *Notes) watchOrder(found *Found) {
 	if unit := unitsByDigits[len(whole)]; o.unit == "" {
 		o.unit = unit
 	} else if unit != "" && unit != o.unit {
-		n.warn(warnUnits, "its order is in %s, and an earlier one in %s, so the finer unit always wins: write all in one unit", unit, o.unit)
+		n.warn(warnUnits, "its order is in %s, and an earlier record's order is in %s, so the record with the finer unit always wins: write all order values in one unit", unit, o.unit)
 	}
 	if o.recent == nil {
 		o.seed, o.recent = maphash.MakeSeed(), make([]orderedRecord, ordersKept)
@@ -86,13 +86,13 @@ func (n *Notes) watchOrder(found *Found) {
 // compareOrdered takes two records of one membership, in the order of the file.
 func (n *Notes) compareOrdered(first, second orderedRecord) {
 	if first.order == second.order && first.remove && !second.remove {
-		n.warn(warnTie, "it adds a user whom an earlier record with the same order removes, and the removal wins: order by a column that tells them apart, such as a log sequence number")
+		n.warn(warnTie, "it adds a user whom an earlier record with the same order removes, and the removal wins: order by a column that tells the two records apart, such as a log sequence number")
 	}
 	older, newer := first, second
 	if older.order > newer.order {
 		older, newer = newer, older
 	}
 	if !older.remove && !newer.remove && older.order < newer.order && newer.expiry != 0 && newer.expiry < older.expiry {
-		n.warn(warnShortened, "of two records of this membership, the newer has the earlier expiry, but the later expiry wins: to shorten it, put a removal between them, or import the whole list with --replace")
+		n.warn(warnShortened, "of two records of this membership, the newer has the earlier expiry, but the later expiry wins: to shorten the membership, put a removal between the two records, or import the whole list with --replace")
 	}
 }

@@ -138,7 +138,7 @@ func (f *File) unfit(cell columnar.Cell, what role) string {
 		return fmt.Sprintf(choose, "length of time", what)
 	// With --segment, other titles stop the import anyway, and pandas makes floats of a column that is empty.
 	case cell.Kind == columnar.Float && !f.Verbatim && (what == roleID || what == roleSegment && f.Segment == ""):
-		return fmt.Sprintf("has floats, which round long numbers and make 17.0 of 17: write the %ss as text or integers, or say --verbatim if they are like that", what)
+		return fmt.Sprintf("has floats, which round long numbers and turn 17 into 17.0: write the %ss as text or integers, or say --verbatim if the values are correct as they are", what)
 	}
 	return ""
 }
@@ -234,7 +234,7 @@ func fillFromJSON(r *rawRecord, what role, written string) {
 	})
 	switch text, isText := value.(string); {
 	case err != nil || isNested:
-		r.problem = fmt.Sprintf("its %s %.100q is not a JSON string or number: select the value that is meant when you write the file", what, written)
+		r.problem = fmt.Sprintf("its %s %.100q is not a JSON string or number: select the value that you need when you write the file", what, written)
 	case isText && replaced([]byte(written), text):
 		r.problem = problemSurrogate
 	case isText:

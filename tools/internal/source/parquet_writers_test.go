@@ -32,7 +32,7 @@ func TestTypesOfOtherWritersAreReadRightOrRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // the clock stands still
 		in := func(seconds int64) string { return fmt.Sprint(" until ", time.Now().Unix()+seconds) }
 		const noLifetime = ` must be a length of time from one second up, such as 3600 (seconds) or "30d", or be "never"`
-		const noValue = " is not a JSON string or number: select the value that is meant when you write the file"
+		const noValue = " is not a JSON string or number: select the value that you need when you write the file"
 		for _, c := range []struct{ file, columns, want string }{
 			{"duckdb-v2-uint32", "", strings.Join(unsigned, ", ")},
 			{"duration-ms", "", "u1 a" + in(3600) + ", u2 a" + in(1800)},

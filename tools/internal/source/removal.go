@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Removal says which values of a column mark a removal, as the tools that capture changes write them.
+// Removal says which values of a column mark a record as a removal, as in the output of change data capture tools.
 type Removal struct {
 	Values []string // in any case; none: true, or the time of the deletion
 }
@@ -108,15 +108,15 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 	case f.RemoveIf == nil:
 		remove, err := strconv.ParseBool(trim(cell))
 		if err != nil && trim(cell) != "" {
-			problem = fmt.Sprintf("its removal is %.40q: write true or false, or say which values remove with --remove-if", trim(cell))
+			problem = fmt.Sprintf("its removal field is %.40q: write true or false, or say which values remove with --remove-if", trim(cell))
 		}
 		return remove, problem
 	case isSheetError(trim(cell)):
-		return false, fmt.Sprintf("its removal is %s, the error of a formula: correct the sheet, and save it again", trim(cell))
+		return false, fmt.Sprintf("its removal field is %s, the error of a formula: correct the sheet, and save it again", trim(cell))
 	case len(f.RemoveIf.Values) > 0:
 		remove = slices.ContainsFunc(f.RemoveIf.Values, func(mark string) bool { return strings.EqualFold(value, mark) })
 		if !remove && isDeletion(value) {
-			f.Notes.warn(warnOtherMark, "its removal is %.40q, which --remove-if does not name, so the user is added: name that value too if it marks a deleted row", value)
+			f.Notes.warn(warnOtherMark, "its removal field is %.40q, which --remove-if does not name, so the user is added: list that value in --remove-if too if it marks a deleted row", value)
 		}
 		return remove, ""
 	case value == "", isFalse(value), zeroTime.MatchString(value):
@@ -124,7 +124,7 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 	case isTrue(value), aTime.MatchString(value), f.isPastTime(value):
 		return true, ""
 	default:
-		return false, fmt.Sprintf("its removal is %.40q, which is neither true, false nor the time of a deletion: give the values that remove, like --remove-if Op=D", value)
+		return false, fmt.Sprintf("its removal field is %.40q, which is neither true, false nor the time of a deletion: give the values that remove, like --remove-if Op=D", value)
 	}
 }
 

@@ -111,7 +111,7 @@ func (s *sheetRows) readFields() error {
 			f.covered = f.Text != m.Text
 		}
 		if f.Kind == workbook.Uncalculated && notes.wants(warnUncalculated) && s.table.reads(at) {
-			notes.warn(warnUncalculated, "row %d has a formula that is read as #N/A, because the workbook has no result for it, or has 0 and asks to be calculated again: open it in a spreadsheet, and save it", s.line)
+			notes.warn(warnUncalculated, "row %d has a formula that is read as #N/A, because the workbook stores no result for the formula, or stores 0 and is marked for recalculation: open the workbook in a spreadsheet, and save it", s.line)
 		}
 		s.texts = append(s.texts, f.Text)
 	}

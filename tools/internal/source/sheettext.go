@@ -38,7 +38,8 @@ func (h *header) unmark(r *rawRecord, fields []string) {
 // sheetDigitsMax is how many digits a spreadsheet shows of a number.
 const sheetDigitsMax = 11
 
-// CSVText writes a name for a CSV without [SheetMark]. One that [fromSheetText] would change gets one more apostrophe.
+// CSVText returns a name as it is written in a CSV without [SheetMark]. A name that [fromSheetText] would change gets an
+// extra apostrophe.
 func CSVText(name string) string {
 	if fromSheetText(name) != name {
 		return "'" + name

@@ -43,7 +43,7 @@ type Found struct {
 	line, number int64
 }
 
-// Label is a place or a mark.
+// Label is a record's place, which messages show, or its mark, from which reading can resume.
 type Label struct {
 	text   string
 	number int64 // follows the text; -1: none
@@ -64,8 +64,8 @@ func Labels(f *Found) (place, mark Label) {
 	return Label{f.Place, f.line}, Label{f.Mark, f.number}
 }
 
-// ReadLabelled is [Source.Read] for a caller that takes places and marks from [Labels]. Few are ever looked at, and writing
-// all of them out would be a tenth of an import's work.
+// ReadLabelled is [Source.Read] for a caller that takes places and marks from [Labels]. Few labels are ever used, and
+// formatting all of them would be a tenth of an import's work.
 func ReadLabelled(ctx context.Context, from Source, mark string, take func(Found) error) error {
 	if f, ok := from.(*Files); ok {
 		f.like.labelled = true
@@ -74,7 +74,7 @@ func ReadLabelled(ctx context.Context, from Source, mark string, take func(Found
 	return from.Read(ctx, mark, take)
 }
 
-// Progress is how far files are read. Records are counted only for files that have [Notes].
+// Progress says how much of the input has been read. Records are counted only for files that have [Notes].
 type Progress struct {
 	Records    int64
 	EmptyLists int64 // records without a segment
@@ -94,7 +94,7 @@ type Progress struct {
 	Read, Size  int64 // their bytes
 }
 
-// ProgressOf counts only for a [File] or [Files]. A [Table] may have a warning.
+// ProgressOf returns the progress of a source. Only a [File] or [Files] has counts; a [Table] has at most a warning.
 func ProgressOf(from Source) (p Progress) {
 	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
 		p = files.notes().progress

@@ -71,7 +71,7 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 	}
 	found.ID = f.name(found, r, roleID, r.texts[roleID], r.isText[roleID])
 	if !f.Verbatim && !r.isText[roleID] && rounded(trim(r.texts[roleID])) {
-		return titles, fmt.Errorf("the ID %.130s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if they are like that", found.ID)
+		return titles, fmt.Errorf("the ID %.130s is a number that a spreadsheet or a data frame has rounded or made a decimal, so that different users may share it: write the IDs as text, or say --verbatim if the IDs are correct as they are", found.ID)
 	}
 	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)

@@ -87,7 +87,7 @@ func (f *File) newSieve(names []string, at layout, all bool) sieve {
 func (s sieve) tested(names []string) (positions []int, err error) {
 	for _, c := range s.columns {
 		if c.at < 0 {
-			return nil, fmt.Errorf("there is no column %q among %.200q, and nothing of the file was posted: correct --where", c.name, names)
+			return nil, fmt.Errorf("there is no column %q among %.200q, and nothing from the file was posted: correct --where", c.name, names)
 		} else if c.tested() {
 			positions = append(positions, c.at)
 		}

@@ -128,7 +128,7 @@ func (s sheetRecords) mergeProblem(at int) string {
 	const advice = ": unmerge the cells, and give each its value"
 	switch f, name := s.fields[at], s.table.names[at]; {
 	case f.covered:
-		return fmt.Sprintf("its %.100q has a value of its own, %.40q, below a merged cell that shows another%s", name, f.Text, advice)
+		return fmt.Sprintf("its %.100q has a value of its own, %.40q, below a merged cell that shows another value%s", name, f.Text, advice)
 	case f.Text != "" && f.Column != s.columns[at] && slices.Contains(s.table.at[:], at): // as by a heading across the table
 		return fmt.Sprintf("its %.100q is part of the merged cell %.40q, which begins in another column%s", name, f.Text, advice)
 	case f.Text == "" && s.fields[s.table.at[roleID]].fromAbove: // what a row above says of the user may hold here too

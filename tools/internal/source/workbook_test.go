@@ -226,7 +226,7 @@ func TestUnusualWorkbooksAreRead(t *testing.T) {
 				`<mc:Fallback><xf/></mc:Fallback></mc:AlternateContent><xf numFmtId="164"/></cellXfs></s>`,
 		}}},
 		"a result that may be none": {
-			book: book{rows: "id|segment|remove\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: `row 2: its removal is "#N/A"…`, warning: "has 0 and asks to be calculated again",
+			book: book{rows: "id|segment|remove\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: `row 2: its removal field is "#N/A"…`, warning: "stores 0 and is marked for recalculation",
 		},
 		"such a result, not read": {book: book{rows: "id|segment|spend\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: "u1 a"},
 	})
@@ -244,7 +244,7 @@ func TestUnusualWorkbooksAreRead(t *testing.T) {
 }
 
 func TestWorkStaysInProportionToAWorkbook(t *testing.T) {
-	const repetitive = "error: its rows repeat far more text or columns…"
+	const repetitive = "error: its rows expand to far more text or columns…"
 	shared := func(size int) book {
 		return book{rows: "id|segment\n" + strings.Repeat(`<c t="s"><v>0</v></c>|a`+"\n", 3000), files: tree{"strings": "<sst><si><t>" + strings.Repeat("x", size) + "</t></si></sst>"}}
 	}

@@ -80,8 +80,8 @@ func (s *Spool) spill() (err error) {
 // Keys returns the keys that have records, sorted.
 func (s *Spool) Keys() []string { return slices.Sorted(maps.Keys(s.groups)) }
 
-// Read calls take with the records of one of the keys, in the order in which they were added, until it fails. A record
-// is valid during the call.
+// Read calls take with each record of a key, in the order in which the records were added, and stops at the first error. A
+// record is valid only during the call of take.
 func (s *Spool) Read(key string, take func(record []byte) error) error {
 	g := s.groups[key]
 	var blocks []block

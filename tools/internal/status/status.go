@@ -26,7 +26,8 @@ The incarnation is the cluster's random ID. VERSION is the protocol version. Mem
 been freed. The outbox holds writes on their way to PostgreSQL. For the other words, see headcount status --help.
 `
 
-// Write writes a page for people, or the reply to GET /cluster, and returns at least what [Findings] needs of it.
+// Write writes the cluster's status, either as text for people or as the reply to GET /cluster. The status that it returns
+// has at least the fields that [Findings] needs.
 func Write(ctx context.Context, headcount *client.Client, asJSON bool, out io.Writer) (status client.ClusterStatus, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()

@@ -36,12 +36,12 @@ func (v *verifier) closeGaps(ctx context.Context) error {
 		return err
 	})
 	if err != nil {
-		return fmt.Errorf("all is equal, but the gaps may still be open: run this again: %w", err)
+		return fmt.Errorf("all memberships are equal, but the gaps may still be open: run this command again: %w", err)
 	}
 	if left, err := v.readGaps(ctx); err != nil {
 		return err
 	} else if len(left) > 0 {
-		return errors.New("PostgreSQL has got another gap meanwhile, which stays open: run this again")
+		return errors.New("a new gap appeared in PostgreSQL during the comparison, and stays open: run this command again")
 	}
 	fmt.Fprintf(v.o.Out, "every membership is equal: closed %s\n", display.Counted(closed, "gap"))
 	fmt.Fprintln(v.o.Out, "warning: suppressions cannot be compared, so repeat every suppression and every headcount unsuppress that may have been lost in the gap. "+

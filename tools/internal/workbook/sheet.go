@@ -20,9 +20,9 @@ const (
 	stepWork    = 8 // of a column in each row, and of a byte of a format in each cell
 )
 
-var errRepetitive = errors.New("its rows repeat far more text or columns than the file has bytes: save the columns that you need as CSV (UTF-8)")
+var errRepetitive = errors.New("its rows expand to far more text or columns than the size of the file accounts for: save the columns that you need as CSV (UTF-8)")
 
-// Kind tells of a cell whose text is neither what was typed nor what is shown.
+// Kind classifies a cell whose text differs both from what was typed and from what the spreadsheet shows.
 type Kind uint8
 
 const (
@@ -141,7 +141,8 @@ func (s *Sheet) finishRow(before int) error {
 	return s.Repeat(stepWork * s.widest)
 }
 
-// Repeat counts the work of a caller that repeats so many bytes of text, as for merged cells. It fails if there was too much.
+// Repeat charges the sheet for bytes of text that the caller repeats, as for merged cells. It fails once the total exceeds
+// the sheet's limit.
 func (s *Sheet) Repeat(bytes int) error {
 	if s.room -= int64(bytes); s.room < 0 {
 		return errRepetitive
