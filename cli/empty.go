@@ -87,7 +87,7 @@ func usesOf(ctx context.Context, headcount *client.Client, title string) (uses [
 		case slices.Contains(e.Excluded(), title):
 			uses = append(uses, fmt.Sprintf("the saved audience %q excludes %q, whose users may then enter it", a.Name, title))
 		default:
-			uses = append(uses, fmt.Sprintf("the saved audience %q is made from %q", a.Name, title))
+			uses = append(uses, fmt.Sprintf("the saved audience %q uses %q", a.Name, title))
 		}
 	}
 	if watches, _ := headcount.Watches(ctx); isWatched(watches, title) {

@@ -39,16 +39,18 @@ The table of nodes has these columns, besides the addresses:
   VERSION          the version of the protocol between nodes that this release speaks
   CLOCK            how far the node's clock is ahead of the cluster's time
 
-The table of shards has these columns, besides the counts:
+The table of shards has these columns, besides the number of segments:
 
   LEADER           the node that takes the shard's writes
   TERM, INDEX      the Raft term, and the leader's position in the shard's log
+  MEMBERSHIPS      the memberships in memory, including the expired ones that no tick has freed yet
   REPLICAS (LAG)   the nodes that hold the shard, and how many log entries each is behind the leader
   DIGESTS          whether replicas at the same position hold the same data; - if no two are at the same position
   WATERMARK        memberships that expired by this time were freed by a tick; counts do not depend on that
   OUTBOX ROWS      the writes that have not reached PostgreSQL yet
 
-The tick is the scheduled job that frees expired memberships and records each segment's count in its history.`
+The tick is the scheduled job that frees expired memberships and records each segment's count in its history.
+A write that PostgreSQL refuses is quarantined: it is put into a separate table, so that the copy can go on.`
 
 func statusCommand() *cobra.Command {
 	var (

@@ -132,7 +132,7 @@ func (r *run) jobProgressed(entry uint64) {
 func (r *run) fail(err error) {
 	if errors.Is(err, writer.ErrFenced) || errors.Is(err, outbox.ErrTrimmed) || pglayout.LacksSeat(err) { // the next session waits for a seat
 		r.sink.stats.fenced.Inc()
-		r.logger.Info("this shard's copy position in PostgreSQL must be read again, as after a change of leader or a restore", "reason", err)
+		r.logger.Info("this shard's copy position in PostgreSQL is read again, as after a change of the leader or of the watched segments, or after a restore", "reason", err)
 		return
 	}
 	var segment string

@@ -52,7 +52,7 @@ func TestSettingsByCommandAndFile(t *testing.T) {
 	c.WaitReady(c.Nodes...)
 	harness.Command(t, "put", "u1", "first", "--url", base).Want(t, 0, "created")
 	harness.Command(t, "put", "u1", "second", "--url", base).Want(t, 1, "422")
-	if f := c.AwaitFinding(finding.SettingsDiffer, "n1"); !strings.HasSuffix(f.Message, "other values than the cluster for cluster.segments_max") {
+	if f := c.AwaitFinding(finding.SettingsDiffer, "n1"); !strings.HasSuffix(f.Message, "differs from the cluster's settings in cluster.segments_max") {
 		t.Error(f)
 	}
 	harness.Command(t, "set", "cluster.segments_max", "10000", "--url", base).Want(t, 0, "set")

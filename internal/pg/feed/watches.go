@@ -172,7 +172,7 @@ func (f *Feed) alignment(have Watches, c Facts) *pgx.Batch {
 		begun, ended = missing(c.Watches, nil), missing(have.numbers, nil)
 		b.Queue(`UPDATE headcount_feed SET horizon = $1`, c.Now)
 	}
-	f.o.Logger.Info("the set of watched segments changes", "begun", begun, "ended", ended)
+	f.o.Logger.Info("the watched segments change", "begun", begun, "ended", ended)
 	b.Queue(`UPDATE headcount_watches SET segment = NULL, seeding = NULL WHERE segment = ANY ($1::text[])`, ended)
 	b.Queue(`UPDATE headcount_feed SET revision = headcount_stamp(revision), incarnation = $1, bucket = $2`, c.Incarnation, c.Bucket)
 	b.Queue(sqlRemember, ended, c.Now)
