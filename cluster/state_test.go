@@ -43,7 +43,7 @@ func TestANodeIDStandsForOneDataDirectory(t *testing.T) {
 		{"new node", Command{AddNode: &Node{ID: "n4", Instance: "x", Peer: "n4:1"}}, ""},
 		{"the same again", Command{AddNode: &Node{ID: "n4", Instance: "x", Peer: "n4:1"}}, "known already"},
 		{"its ID with another disk", Command{AddNode: &Node{ID: "n4", Instance: "y", Peer: "n4:1"}}, "another data directory"},
-		{"another's address", Command{AddNode: &Node{ID: "n5", Instance: "z", Peer: "n1:1"}}, "is node n1's"},
+		{"another's address", Command{AddNode: &Node{ID: "n5", Instance: "z", Peer: "n1:1"}}, "is in use by node n1"},
 		{"address changed", Command{UpdateNode: &Node{ID: "n4", Instance: "x", Peer: "n4:2"}}, ""},
 		{"moved to where n1 was", Command{UpdateNode: &Node{ID: "n4", Instance: "x", Peer: "n1:1"}}, ""},
 		{"and n1 to where n4 was", Command{UpdateNode: &Node{ID: "n1", Instance: "of n1", Peer: "n4:2"}}, ""},

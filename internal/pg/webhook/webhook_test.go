@@ -44,7 +44,7 @@ func TestPausesAndReasonsOfFailures(t *testing.T) {
 		pause  time.Duration
 		words  string
 	}{
-		{status(429, "Retry-After", "120"), 2 * time.Minute, "a pause of 2m0s"},
+		{status(429, "Retry-After", "120"), 2 * time.Minute, "waits for 2m0s"},
 		{status(503, "Retry-After", "Sat, 01 Jan 2000 00:10:00 GMT"), 10 * time.Minute, "503"}, // synctest begins on that day
 		{status(503, "Retry-After", "99999999999999999999999"), time.Hour, "503"},
 		{status(503, "Retry-After", "-1"), 0, "503"},
