@@ -208,7 +208,7 @@ u4,sports,LATERT10:00:00.000Z
 		{name: "a month's name", text: "id,segment,expiry\nu1,sports,NAMED\n", counts: counts{"sports": 1}, lives: lives{"u1": time.Until(later)}},
 		{name: "far ahead, in a dry run", args: "--dry-run", text: forever, status: exitFailed, says: []string{"line 2", "--cap-expiry"}},
 		{name: "far ahead, in a dry run without a node", args: "--dry-run --url http://127.0.0.1:1", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
-		{name: "far ahead", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "otherwise)\n", "nothing was imported", "warning", "--cap-expiry"}},
+		{name: "far ahead", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "by default)\n", "nothing was imported", "warning", "--cap-expiry"}},
 		{name: "a user who is called as the column", args: "--dry-run --segment s --expires-in 1d", text: "id\na\nid\nb\n", says: []string{"warning", "skipped as a repeated header"}},
 		{name: "never, in a dry run", args: "--dry-run --expires-in never", text: "id,segment\nu1,optout\n", says: []string{`"optout" never expires`, "1 record will never expire"}},
 		{name: "far ahead, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},

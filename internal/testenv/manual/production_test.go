@@ -46,7 +46,9 @@ func TestProduction(t *testing.T) {
 			for i := 1; i <= 3; i++ {
 				host := fmt.Sprintf("%s/127.0.0.%d", dir, i)
 				there := strings.NewReplacer("/etc/headcount", host+"/etc/headcount")
-				code := fmt.Sprintf("mkdir -p %s; cd %[1]s\n%scd \"$OLDPWD\"\n", host, there.Replace(step.code))
+				// The page says that the warning of a low limit depends on the shell.
+				commands := strings.Replace(there.Replace(step.code), "$HEADCOUNT_NODE'", "$HEADCOUNT_NODE' 2>&1 | sed '/may open only/d'", 1)
+				code := fmt.Sprintf("mkdir -p %s; cd %[1]s\n%scd \"$OLDPWD\"\n", host, commands)
 				terminal.expect(t, example{line: step.line, code: code, output: there.Replace(step.output)})
 			}
 		case "rule_files:":

@@ -156,7 +156,7 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 			writing.Go(func() {
 				t.Run(p.name+"-"+kind, func(t *testing.T) {
 					reported := map[string]string{} // the outcome, by user
-					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, RetryFor: retryFor}, script.String())) {
+					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, Interval: 1, RetryFor: retryFor}, script.String())) {
 						words := strings.Fields(line)
 						if words[1] != "not-applied" || kind == "patient" {
 							t.Fatal(line)

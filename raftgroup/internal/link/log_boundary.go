@@ -56,7 +56,7 @@ func (t *Transport) truncateFor(s *raft.InstallSnapshotRequest) error {
 	}}
 	response, err := ask[raft.AppendEntriesResponse](t.stopped, t.handOver, raft.RPC{Command: request})
 	if err == nil && !response.Success {
-		return fmt.Errorf("Raft refused to truncate the log in term %d", response.Term)
+		return fmt.Errorf("the request to truncate the log was refused in term %d", response.Term)
 	}
 	return err
 }
