@@ -73,7 +73,7 @@ func (c *WiredCluster) WaitDetour(a, b *Node) {
 	c.T.Helper()
 	for from, to := range map[*Node]*Node{a: b, b: a} {
 		Eventually(c.T, 15*time.Second, from.ID+" warning of its detour", func() error {
-			return WantReply(http.MethodGet, from.Base+"/readyz", "", http.StatusOK, "reaches node "+to.ID+" only through")
+			return WantReply(http.MethodGet, from.Base+"/readyz", "", http.StatusOK, "can reach node "+to.ID+" only through")
 		})
 		c.AwaitFinding(finding.LinkDown, from.ID)
 	}
