@@ -43,7 +43,7 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 		}
 		w.Header().Set("Content-Length", "1000")
 		_, _ = io.WriteString(w, `{"ID":"ann"}`+"\n") // the command reports what it gets
-	})).Want(t, 1, `"vip" is as it was`)
+	})).Want(t, 1, `nobody was added to "vip"`)
 
 	t.Log("a user is erased after being listed")
 	erase := sync.OnceFunc(func() { s.run("rm", "cy") })

@@ -286,7 +286,7 @@ func TestAnImportDoesNotOutliveOlderDisks(t *testing.T) {
 			steps[r.URL.Path]()
 		}
 		node.ServeHTTP(w, r)
-	}))...).Want(t, 1, "only 0 of its 2 memberships")
+	}))...).Want(t, 1, "only 0 of the upload's 2 memberships")
 	wantCounts(t, n, "", map[string]int{"vip": 1})
 }
 

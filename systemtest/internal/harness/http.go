@@ -22,10 +22,14 @@ const (
 	ReplyBytesMax  = 64 << 20
 )
 
+// dialLimitKey is the context key of the time that a request may take to connect, if that is more than a second.
+type dialLimitKey struct{}
+
 // httpClient is shared by all tests; every request has its own deadline.
 var httpClient = &http.Client{Transport: &http.Transport{
 	DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		return (&net.Dialer{Timeout: Deadline(time.Second)}).DialContext(ctx, network, address)
+		limit, _ := ctx.Value(dialLimitKey{}).(time.Duration)
+		return (&net.Dialer{Timeout: Deadline(max(limit, time.Second))}).DialContext(ctx, network, address)
 	},
 	MaxIdleConnsPerHost: 64,
 	IdleConnTimeout:     5 * time.Second,
@@ -55,8 +59,10 @@ func Send(ctx context.Context, r Request) (Reply, error) {
 	return SendWithin(ctx, AttemptTimeout, r)
 }
 
-// SendWithin is [Send] with another time limit than [AttemptTimeout].
+// SendWithin is [Send] with another time limit than [AttemptTimeout]. Connecting may take a quarter of the limit, because
+// hundreds of senders can keep the test's own process from noticing a connection for over a second.
 func SendWithin(ctx context.Context, limit time.Duration, r Request) (Reply, error) {
+	ctx = context.WithValue(ctx, dialLimitKey{}, limit/4)
 	ctx, cancel := context.WithTimeout(ctx, Deadline(limit))
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, r.Method, r.URL, bytes.NewReader(r.Body))
