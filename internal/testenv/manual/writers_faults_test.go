@@ -141,6 +141,8 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 		})
 	}
 	<-refused
+	// A refused request queues anew, so a writer may be refused for as long as the flood lasts.
+	defer time.AfterFunc(20*time.Second, stop).Stop()
 
 	const users = 5000
 	var script strings.Builder
@@ -149,6 +151,7 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 			fmt.Fprintf(&script, "add @%d s\n", i)
 		}
 	}
+	script.WriteString("abort 150\n") // at its exit, the Python program would wait only 30 seconds
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	for _, p := range programs {
@@ -156,7 +159,7 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 			writing.Go(func() {
 				t.Run(p.name+"-"+kind, func(t *testing.T) {
 					reported := map[string]string{} // the outcome, by user
-					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, Interval: 1, RetryFor: retryFor}, script.String())) {
+					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, RetryFor: retryFor}, script.String())) {
 						words := strings.Fields(line)
 						if words[1] != "not-applied" || kind == "patient" {
 							t.Fatal(line)
