@@ -118,6 +118,33 @@ func TestOneShardDownCostsThatShard(t *testing.T) {
 	c.awaitStrength()
 }
 
+// The node's first counts come from a replica that has had no leader for a while.
+func TestANodeThatStartsWhileAShardIsDownTellsTheAgeOfItsFirstCount(t *testing.T) {
+	long(t)
+	c := startPlaced(t, 5, 2)
+	mustWrite(t, c.nodes["n1"], put(userOf(c.nodes["n1"], 0), "s", nextWeek))
+	shards := c.nodes["n1"].document.Newest().Shards
+	bystanders := slices.DeleteFunc(slices.Clone(shards[1].Voters), shards[0].IsOn)
+	restarted, observer := bystanders[0], c.nodes[bystanders[1]]
+	c.stopShard()
+	downSince := time.Now()
+	eventually(t, "the counts are old", func() bool { return observer.Age(time.Now()) > 3*time.Second }, func() any { return observer.Warnings() })
+
+	c.stop(restarted)
+	n := c.startAgain(restarted)
+	var age, downFor time.Duration
+	var err error
+	eventually(t, "the node counts again", func() bool {
+		downFor = time.Since(downSince)
+		age = n.Age(time.Now()) // before the count, as the API asks
+		_, err = n.Count(Read{}, []byte("s"))
+		return err == nil
+	}, func() any { return err })
+	if age < downFor-time.Second {
+		t.Errorf("the first count is said to be %v old, but its shard has been down for %v", age, downFor)
+	}
+}
+
 func TestTheChildOfAShardThatIsDownRefusesWritesAtOnce(t *testing.T) {
 	long(t)
 	c := startPlaced(t, 5, 2)

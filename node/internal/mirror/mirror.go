@@ -18,6 +18,10 @@ import (
 	"headcount/internal/wire"
 )
 
+// AgeTrustedFor is for how long readers may rely on an age that [Mirror.Age] has returned. A node takes the age before it
+// reads the counts, keeps the age for a second, and lets a read wait five seconds for counts.
+const AgeTrustedFor = 6 * time.Second
+
 // Mirror is what a node knows of one shard from the replicas of other nodes. Its methods may be called from any goroutine.
 type Mirror struct {
 	shard   uint32
@@ -26,6 +30,15 @@ type Mirror struct {
 	leader  atomic.Pointer[toldLeader]
 	changes atomic.Uint64
 	asOf    atomic.Int64 // a moment before which tally has all writes, in nanoseconds after began
+
+	withdrawn withdrawnClaim // used only by [Mirror.Refresh]
+}
+
+// withdrawnClaim is an earlier value of [Mirror.asOf] that a first tally would have made untrue. Its times count from
+// [Mirror.began].
+type withdrawnClaim struct {
+	asOf         time.Duration
+	trustedUntil time.Duration
 }
 
 type toldLeader struct {
@@ -48,7 +61,7 @@ func (m *Mirror) Tally() *Tally { return m.tally.Load() }
 func (m *Mirror) Changes() uint64 { return m.changes.Load() }
 
 // Age returns an upper bound of how long ago the tally last included all committed writes. Without a tally, it returns for
-// how long the node has been without counts.
+// how long the node has been without counts, or the age of the older counts that the mirror is about to take.
 func (m *Mirror) Age() time.Duration { return time.Since(m.began) - time.Duration(m.asOf.Load()) }
 
 // Leader returns the node that was last said to lead, or "", and a context that ends when that changes.
@@ -88,14 +101,27 @@ func (m *Mirror) Refresh(call Call) bool {
 	if !ok {
 		return false
 	}
-	if have.index == 0 {
-		m.asOf.Store(int64(asked - r.age)) // what it said before was of no tally
-	}
-	m.advance(have, r.tally, true)
-	m.setLeader(r.leader)
 	answered := min(time.Since(m.began), asked+quietMax+Every) // this process may have been paused since
-	m.asOf.Store(max(m.asOf.Load(), int64(answered-r.age)))
+	asOf := answered - r.age
+	if have.index != 0 || m.admitFirstTally(asOf) {
+		m.advance(have, r.tally, true)
+		m.asOf.Store(max(m.asOf.Load(), int64(asOf)))
+	}
+	m.setLeader(r.leader)
 	return true
+}
+
+// admitFirstTally reports whether the empty mirror may take a tally that has all writes from before asOf. A reader must never
+// get counts that are older than the age which it was told. So if the tally is older, the mirror first tells the greater age. It
+// then stays empty until no reader relies on the earlier age, or until a replica has counts for which the earlier age holds.
+func (m *Mirror) admitFirstTally(asOf time.Duration) bool {
+	now, claimed := time.Since(m.began), time.Duration(m.asOf.Load())
+	if asOf < claimed {
+		m.withdrawn = withdrawnClaim{asOf: max(m.withdrawn.asOf, claimed), trustedUntil: now + AgeTrustedFor}
+		m.asOf.Store(int64(asOf - quietMax)) // with a margin, since the same counts seem a little older in some replies
+		return false
+	}
+	return asOf >= m.withdrawn.asOf || now >= m.withdrawn.trustedUntil
 }
 
 // Hurry asks for the counts as they are now, for a reader who waits. It leaves an empty mirror empty.

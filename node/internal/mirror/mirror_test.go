@@ -110,6 +110,46 @@ func TestAMirrorIsAtLeastAsOldAsItsSource(t *testing.T) {
 	})
 }
 
+func TestAFirstTallyIsNeverOlderThanAReaderWasTold(t *testing.T) {
+	for _, test := range []struct {
+		name       string
+		tookOver   bool
+		ledAgainIn time.Duration
+		takenIn    time.Duration
+	}{
+		{name: "after a start", ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
+		{name: "after the node's replica has stopped", tookOver: true, ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
+		{name: "the shard gets a leader meanwhile", ledAgainIn: time.Second, takenIn: time.Second},
+		{name: "the shard has a leader"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, m := newSource(), New(0)
+				if test.tookOver {
+					time.Sleep(time.Hour)
+					m.TakeOver(time.Now())
+				}
+				began := time.Now()
+				for m.Tally() == nil && time.Since(began) < time.Minute {
+					s.age = 0
+					if time.Since(began) < test.ledAgainIn {
+						s.age = time.Minute + time.Since(began).Truncate(time.Millisecond)
+					}
+					if !m.Refresh(s.call) {
+						t.Fatal("a replica that has answered counts as silent")
+					}
+					if leader, _ := m.Leader(); m.Age() < s.age || leader != "n2" {
+						t.Fatalf("the mirror is %v old and names the leader %q, but its source is %v old", m.Age(), leader, s.age)
+					}
+				}
+				if took := time.Since(began); took < test.takenIn || took > test.takenIn+3*Every {
+					t.Errorf("the mirror took its first tally after %v, want %v", took, test.takenIn)
+				}
+			})
+		})
+	}
+}
+
 func TestAMirrorLearnsOfASweepWithoutEntries(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, m := newSource(), New(0)
