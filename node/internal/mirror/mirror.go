@@ -18,9 +18,13 @@ import (
 	"headcount/internal/wire"
 )
 
-// AgeTrustedFor is for how long readers may rely on an age that [Mirror.Age] has returned. A node takes the age before it
-// reads the counts, keeps the age for a second, and lets a read wait five seconds for counts.
-const AgeTrustedFor = 6 * time.Second
+const (
+	// freshAgeMax is the age up to which clients are told no age.
+	freshAgeMax = time.Second
+	// ageTrustedFor is for how long a read may rely on an age that [Mirror.Age] has returned. A read takes the age first,
+	// and may then wait five seconds for counts.
+	ageTrustedFor = 6 * time.Second
+)
 
 // Mirror is what a node knows of one shard from the replicas of other nodes. Its methods may be called from any goroutine.
 type Mirror struct {
@@ -31,14 +35,8 @@ type Mirror struct {
 	changes atomic.Uint64
 	asOf    atomic.Int64 // a moment before which tally has all writes, in nanoseconds after began
 
-	withdrawn withdrawnClaim // used only by [Mirror.Refresh]
-}
-
-// withdrawnClaim is an earlier value of [Mirror.asOf] that a first tally would have made untrue. Its times count from
-// [Mirror.began].
-type withdrawnClaim struct {
-	asOf         time.Duration
-	trustedUntil time.Duration
+	// heldUntil is the time after began until which the empty mirror takes only fresh counts. Only [Mirror.Refresh] uses it.
+	heldUntil time.Duration
 }
 
 type toldLeader struct {
@@ -103,25 +101,31 @@ func (m *Mirror) Refresh(call Call) bool {
 	}
 	answered := min(time.Since(m.began), asked+quietMax+Every) // this process may have been paused since
 	asOf := answered - r.age
-	if have.index != 0 || m.admitFirstTally(asOf) {
+	switch {
+	case have.index != 0:
 		m.advance(have, r.tally, true)
 		m.asOf.Store(max(m.asOf.Load(), int64(asOf)))
+	case m.admitFirstTally(asOf):
+		m.asOf.Store(int64(asOf)) // the earlier value was of no tally
+		m.advance(have, r.tally, true)
 	}
 	m.setLeader(r.leader)
 	return true
 }
 
-// admitFirstTally reports whether the empty mirror may take a tally that has all writes from before asOf. A reader must never
-// get counts that are older than the age which it was told. So if the tally is older, the mirror first tells the greater age. It
-// then stays empty until no reader relies on the earlier age, or until a replica has counts for which the earlier age holds.
+// admitFirstTally reports whether the empty mirror may take a tally that has all writes from before asOf. A read that was
+// told a small age must not get old counts. So if the tally is older than [Mirror.Age] says, the mirror only raises its age,
+// and stays empty until such reads have ended, or until a replica has fresh counts.
 func (m *Mirror) admitFirstTally(asOf time.Duration) bool {
-	now, claimed := time.Since(m.began), time.Duration(m.asOf.Load())
-	if asOf < claimed {
-		m.withdrawn = withdrawnClaim{asOf: max(m.withdrawn.asOf, claimed), trustedUntil: now + AgeTrustedFor}
-		m.asOf.Store(int64(asOf - quietMax)) // with a margin, since the same counts seem a little older in some replies
-		return false
+	now := time.Since(m.began)
+	if now-asOf <= freshAgeMax {
+		return true
 	}
-	return asOf >= m.withdrawn.asOf || now >= m.withdrawn.trustedUntil
+	if asOf < time.Duration(m.asOf.Load()) {
+		m.asOf.Store(int64(asOf - quietMax)) // with a margin, since the same counts seem a little older in some replies
+		m.heldUntil = now + ageTrustedFor
+	}
+	return now >= m.heldUntil
 }
 
 // Hurry asks for the counts as they are now, for a reader who waits. It leaves an empty mirror empty.

@@ -117,8 +117,8 @@ func TestAFirstTallyIsNeverOlderThanAReaderWasTold(t *testing.T) {
 		ledAgainIn time.Duration
 		takenIn    time.Duration
 	}{
-		{name: "after a start", ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
-		{name: "after the node's replica has stopped", tookOver: true, ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
+		{name: "after a start", ledAgainIn: time.Hour, takenIn: ageTrustedFor},
+		{name: "after the node's replica has stopped", tookOver: true, ledAgainIn: time.Hour, takenIn: ageTrustedFor},
 		{name: "the shard gets a leader meanwhile", ledAgainIn: time.Second, takenIn: time.Second},
 		{name: "the shard has a leader"},
 	} {
@@ -131,7 +131,7 @@ func TestAFirstTallyIsNeverOlderThanAReaderWasTold(t *testing.T) {
 				}
 				began := time.Now()
 				for m.Tally() == nil && time.Since(began) < time.Minute {
-					s.age = 0
+					s.age = freshAgeMax / 2 // as that of a healthy follower, so from before the mirror began
 					if time.Since(began) < test.ledAgainIn {
 						s.age = time.Minute + time.Since(began).Truncate(time.Millisecond)
 					}

@@ -31,6 +31,9 @@ func (s *Shard) keepMirror(ctx context.Context) {
 		switch {
 		case s.refreshMirror(ctx):
 			answered = time.Now()
+			if s.Mirror.Tally() == nil { // the counts were too old, and asking again fetches all of them
+				wait.Pause(ctx, mirror.Every)
+			}
 		case set.Core().Placed[s.Number].New && time.Since(answered) < time.Second: // its replicas are about to open
 			wait.Pause(ctx, mirror.Soon)
 		default:
