@@ -14,6 +14,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/fsm"
 	"headcount/internal/pg/pglayout"
 	"headcount/internal/pg/resync"
@@ -556,8 +558,15 @@ func TestTheCursorIsTakenBackOnce(t *testing.T) {
 	// The other one has taken it back, and is gone: a flush that we do not hear of is ours again.
 	pgtest.Exec(t, url, `UPDATE headcount_cursor SET index = $1`, int64(outbox.Acked()))
 	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
-	pgtest.Exec(t, url, `UPDATE headcount_cursor SET index = index + 1`)
-	outbox.Append(put("w", "s", 1), put("x", "s", 1))
+	// The cursor moves only once the log has that entry. The row's lock keeps the copy from flushing the entry first.
+	err := pgx.BeginFunc(t.Context(), pgtest.Connect(t, url), func(tx pgx.Tx) error {
+		_, err := tx.Exec(t.Context(), `UPDATE headcount_cursor SET index = index + 1`)
+		outbox.Append(put("w", "s", 1), put("x", "s", 1))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
 	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 }
 
