@@ -21,9 +21,9 @@ import (
 const (
 	// freshAgeMax is the age up to which clients are told no age.
 	freshAgeMax = time.Second
-	// ageTrustedFor is for how long a read may rely on an age that [Mirror.Age] has returned. A read takes the age first,
+	// AgeTrustedFor is for how long a read may rely on an age that [Mirror.Age] has returned. A read takes the age first,
 	// and may then wait five seconds for counts.
-	ageTrustedFor = 6 * time.Second
+	AgeTrustedFor = 6 * time.Second
 )
 
 // Mirror is what a node knows of one shard from the replicas of other nodes. Its methods may be called from any goroutine.
@@ -123,7 +123,7 @@ func (m *Mirror) admitFirstTally(asOf time.Duration) bool {
 	}
 	if asOf < time.Duration(m.asOf.Load()) {
 		m.asOf.Store(int64(asOf - quietMax)) // with a margin, since the same counts seem a little older in some replies
-		m.heldUntil = now + ageTrustedFor
+		m.heldUntil = now + AgeTrustedFor
 	}
 	return now >= m.heldUntil
 }

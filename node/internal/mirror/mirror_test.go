@@ -117,8 +117,8 @@ func TestAFirstTallyIsNeverOlderThanAReaderWasTold(t *testing.T) {
 		ledAgainIn time.Duration
 		takenIn    time.Duration
 	}{
-		{name: "after a start", ledAgainIn: time.Hour, takenIn: ageTrustedFor},
-		{name: "after the node's replica has stopped", tookOver: true, ledAgainIn: time.Hour, takenIn: ageTrustedFor},
+		{name: "after a start", ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
+		{name: "after the node's replica has stopped", tookOver: true, ledAgainIn: time.Hour, takenIn: AgeTrustedFor},
 		{name: "the shard gets a leader meanwhile", ledAgainIn: time.Second, takenIn: time.Second},
 		{name: "the shard has a leader"},
 	} {

@@ -18,7 +18,7 @@ import (
 )
 
 // readTimeout bounds how long a read waits for a leader and for this node to catch up: a little
-// longer than a change of leader takes. It must stay below ageTrustedFor in package mirror.
+// longer than a change of leader takes. It must stay below [mirror.AgeTrustedFor].
 const readTimeout = 5 * time.Second
 
 // Freshness says how fresh a read must be.

@@ -1,0 +1,13 @@
+package read
+
+import (
+	"testing"
+
+	"headcount/node/internal/mirror"
+)
+
+func TestAReadStopsWaitingBeforeAMirrorTakesOldCounts(t *testing.T) {
+	if readTimeout >= mirror.AgeTrustedFor {
+		t.Errorf("a read waits for up to %v, but a mirror holds old counts back for only %v", readTimeout, mirror.AgeTrustedFor)
+	}
+}
