@@ -42,17 +42,16 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	nodes := []*Sink{mustOpen(t, sinkURL, modelOptions(t, 40)), mustOpen(t, sinkURL, modelOptions(t, 3))}
 
 	draw := rand.New(rand.NewPCG(seed, 7))
-	ctx, cancel := context.WithCancel(t.Context())
-	var leaders sync.WaitGroup
-	defer leaders.Wait()
-	defer cancel()
-	for i, node := range nodes {
-		leaders.Go(func() { comeAndGo(ctx, t, node, outbox, rand.New(rand.NewPCG(seed, uint64(i)))) })
-	}
+	stopLeaders := compete(t, nodes, outbox, seed, 0)
+	defer func() { stopLeaders() }()
 	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), !outbox.InTurn, nodes); round++ {
 		rows, drainFirst := modelEntry(draw, round, func() int64 { return []int64{copytest.Epoch, farOff}[draw.IntN(2)] + draw.Int64N(1000) })
 		if drainFirst {
 			outbox.Drain(t)
+		}
+		// New leaders find the renewals as a backlog. A leader that has met a failure avoids some routes for a while.
+		if round%50 == firstRenewal {
+			stopLeaders()
 		}
 		if round%50 == 49 { // later changes of whole segments would hide a wrong row
 			copytest.RequireEqual(t, usersTable(t, url), model)
@@ -60,13 +59,15 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 		model.Apply(rows)
 		suppressed.Apply(rows)
 		outbox.Append(rows...)
+		if round%50 == lastRenewal {
+			stopLeaders = compete(t, nodes, outbox, seed, round)
+		}
 		if draw.IntN(8) == 0 {
 			time.Sleep(time.Duration(draw.IntN(10)) * time.Millisecond) // so that leaders catch up now and then
 		}
 	}
 	outbox.Drain(t)
-	cancel()
-	leaders.Wait()
+	stopLeaders()
 
 	copytest.RequireEqual(t, usersTable(t, url), model)
 	requireSuppressions(t, nodes[0], suppressed)
@@ -86,6 +87,20 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	}
 	if gaps > 0 {
 		t.Error("a gap was reported although PostgreSQL was never set back")
+	}
+}
+
+// compete has every node come and go as the leader. stop waits for their end, and may be called again.
+func compete(t *testing.T, nodes []*Sink, ob Outbox, seed uint64, round int) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var leaders sync.WaitGroup
+	for i, node := range nodes {
+		draw := rand.New(rand.NewPCG(seed, uint64(round*len(nodes)+i)))
+		leaders.Go(func() { comeAndGo(ctx, t, node, ob, draw) })
+	}
+	return func() {
+		cancel()
+		leaders.Wait()
 	}
 }
 

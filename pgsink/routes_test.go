@@ -28,6 +28,9 @@ CREATE CONSTRAINT TRIGGER fail AFTER UPDATE ON headcount_cursor INITIALLY DEFERR
 CREATE TRIGGER refuse BEFORE INSERT ON users
     FOR EACH ROW WHEN (random() < 0.005 AND current_query() NOT LIKE '%one_by_one%') EXECUTE FUNCTION fail('23514')`
 
+// Of every 50 rounds, those from firstRenewal to lastRenewal each renew a part of one list.
+const firstRenewal, lastRenewal = 44, 48
+
 // modelEntry returns the records of a round, and whether all earlier ones should be copied first. Every 50 rounds have
 // changes among few users, then writes of many, which can overlap, and then a new list and its renewals,
 // in one entry and in several.
@@ -51,9 +54,9 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 	case phase == 43:
 		removal := end(fmt.Sprint("u", first+draw.IntN(10)), list)
 		return append([]fsm.Record{removal}, copytest.Listing(list, first, first+42, farOff+1)...), true
-	case phase < 49: // each removes a member whom the next one puts back
-		from := first + 10 + (phase-44)*8
-		return append(copytest.Listing(list, from, from+11, farOff+int64(phase)), end(fmt.Sprint("u", from+12), list)), phase == 44
+	case phase <= lastRenewal: // each removes a member whom the next one puts back
+		from := first + 10 + (phase-firstRenewal)*8
+		return append(copytest.Listing(list, from, from+11, farOff+int64(phase)), end(fmt.Sprint("u", from+12), list)), phase == firstRenewal
 	default:
 		return []fsm.Record{put("ann", "small", farOff), empty("small")}, true
 	}
