@@ -69,9 +69,25 @@ func (x *exchange) dispatch() {
 		return
 	}
 	failpoint.PanicIfAsked(x.query)
-	if !x.parseQuery() || !x.route.byUser && !x.checkAge() {
+	if !x.parseQuery() {
 		return
 	}
+	if x.route.byUser {
+		x.serveRoute()
+		return
+	}
+	age, ok := x.checkAge()
+	if !ok {
+		return
+	}
+	x.serveRoute()
+	if x.ctx.Response.StatusCode() < http.StatusBadRequest {
+		x.recheckAge(age)
+	}
+}
+
+// serveRoute runs the route's handler, unless the request needs a time that the node lacks, or comes too late.
+func (x *exchange) serveRoute() {
 	if x.route.isWrite() || x.route.query&query.Until != 0 || x.asked.Has(query.At) {
 		if err := x.server.service.CheckTime(); err != nil {
 			x.failure(err, problem.Internal)

@@ -61,14 +61,16 @@ func (x *exchange) getMembership() {
 
 // memberships reads one user, or refuses the request.
 func (x *exchange) memberships(id []byte) ([]fsm.Membership, bool) {
-	if !x.checkAge(id) {
+	age, ok := x.checkAge(id)
+	if !ok {
 		return nil, false
 	}
 	memberships, err := x.server.service.User(x.read, id)
 	if err != nil {
 		x.failure(err, problem.Internal)
+		return nil, false
 	}
-	return memberships, err == nil
+	return memberships, x.recheckAge(age, id)
 }
 
 // postLookup answers with the memberships of many users, in the order of their IDs in the body.
@@ -77,7 +79,11 @@ func (x *exchange) postLookup() {
 		return
 	}
 	ids, fault := decode.IDs(x.text, lookupUsersMax)
-	if !x.faultless(fault) || !x.checkAge(ids...) {
+	if !x.faultless(fault) {
+		return
+	}
+	age, ok := x.checkAge(ids...)
+	if !ok {
 		return
 	}
 	if x.lookingUp = x.server.admission.lookups.Take(1, waitMax); !x.lookingUp {
@@ -90,6 +96,9 @@ func (x *exchange) postLookup() {
 	users, err := x.server.audiences.Users(ctx, x.read, ids, x.who.Prefix)
 	if err != nil {
 		x.failure(err, problem.Internal)
+		return
+	}
+	if !x.recheckAge(age, ids...) {
 		return
 	}
 	reply := append(slices.Grow(x.scratch[:0], lookupReplyBytes(ids, users)), `{"users":[`...)

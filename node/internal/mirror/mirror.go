@@ -22,7 +22,7 @@ const (
 	// freshAgeMax is the age up to which clients are told no age.
 	freshAgeMax = time.Second
 	// AgeTrustedFor is for how long a read may rely on an age that [Mirror.Age] has returned. A read takes the age first,
-	// and may then wait five seconds for counts.
+	// and may then wait five seconds for counts. A read that can wait longer takes the age again at its end.
 	AgeTrustedFor = 6 * time.Second
 )
 
