@@ -42,12 +42,12 @@ func ParseRoles(names []string) (roles Roles, err error) {
 	for _, name := range names {
 		i := slices.Index(roleNames, name)
 		if i < 0 {
-			return 0, fmt.Errorf("%.40q is not a role: write read, add, write, curate, members, monitor or operate", name)
+			return 0, fmt.Errorf("%.40q is not a role: the roles are read, add, write, curate, members, monitor and operate", name)
 		}
 		roles |= 1 << i
 	}
 	if roles == 0 {
-		return 0, errors.New("no role is given: write read, add, write, curate, members, monitor or operate")
+		return 0, errors.New("no role is given: the roles are read, add, write, curate, members, monitor and operate")
 	}
 	return roles, nil
 }

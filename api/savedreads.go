@@ -94,7 +94,7 @@ func (x *exchange) getSavedCount() {
 	x.warn(x.warningOf(count.Empty...))
 }
 
-// getSavedHistory answers with what an audience counted at the ticks kept.
+// getSavedHistory answers with the recorded sizes of an audience.
 func (x *exchange) getSavedHistory() {
 	from, to, ok := x.period()
 	if !ok {

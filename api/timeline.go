@@ -24,7 +24,7 @@ func (x *exchange) getForecast() {
 	x.replyPoints(title, points, err)
 }
 
-// getHistory answers with what a segment counted at the ticks kept: of all of them,
+// getHistory answers with the recorded counts of a segment: at all ticks,
 // where the client names no bounds.
 func (x *exchange) getHistory() {
 	title, ok := x.title(0)

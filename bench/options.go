@@ -157,6 +157,6 @@ func (c *clusterOptions) tidy(ctx context.Context, w drive.Workload, errs io.Wri
 		_, err = headcount.Empty(context.WithoutCancel(ctx), fmt.Sprintf("%ss%d", w.Prefix, segment))
 	}
 	if err != nil {
-		fmt.Fprintf(errs, "segments whose titles begin with %q may be left: %v\n", w.Prefix, err)
+		fmt.Fprintf(errs, "segments whose titles begin with %q may still exist: %v\n", w.Prefix, err)
 	}
 }

@@ -58,7 +58,7 @@ func (r *fileFlags) defineReading(f *pflag.FlagSet) {
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
-	f.BoolVar(&r.allRecords, "all-records", false, "confirm that every record is to be used, even if rows are hidden, or if a column or the folders show different statuses")
+	f.BoolVar(&r.allRecords, "all-records", false, "use every record, even if the input suggests that only some are meant: a spreadsheet has hidden rows, a column has statuses such as approved and rejected, or the files lie in folders such as deleted=true and deleted=false")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
 	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
 }

@@ -105,7 +105,7 @@ func initCommand() *cobra.Command {
 	}
 	c.Long = c.Short + "\n\n" + initHelp
 	f := c.Flags()
-	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use, such as 8GiB (required). Give 0 for the limit of its service, if any")
+	f.StringVar(&s.memory, "memory", "", "the `size` of memory that each node may use, such as 8GiB (required). Give 0 to use the memory limit of the node's systemd service or container, if that has one")
 	f.StringVar(&s.backupTo, "backup-to", "", "the `place` of scheduled backups: a directory of the hosts, or s3://BUCKET/PREFIX/ (required). Give '' for none")
 	f.StringVar(&s.expiryStep, "expiry-step", "", "round all expiries up to this `length` of time, such as 1h, so that repeated writes do not reach PostgreSQL. It sets write.expiry_step, and write.expiry_step_applies_to to all (default: expiries are exact)")
 	f.StringVar(&s.retention, "retention", "30d", "delete rows from PostgreSQL that expired more than this `length` of time ago. Give 0s to keep them")

@@ -26,7 +26,7 @@ func savedCommand() *cobra.Command {
 func savedPutCommand() (c *cobra.Command) {
 	var description string
 	var replace bool
-	c = ask("put NAME EXPRESSION", "save an audience; EXPRESSION is as for headcount audience", client.Options{AttemptTimeout: changeTimeout},
+	c = ask("put NAME EXPRESSION", "save an audience; headcount audience --help explains EXPRESSION", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (_ any, err error) {
 			if _, err := audience.Parse(args[1]); err != nil {
 				return nil, wrongUsage("%v", err)

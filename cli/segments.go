@@ -86,8 +86,8 @@ func segmentsCommand() *cobra.Command {
 			}
 			return aligned(rows), err
 		})
-	r.Long = r.Short + "\n\nCHANGE is how much the count has changed since the last tick, which is daily by default.\n" +
-		"EXPIRING is how many memberships expire within a week. A - stands for a number that is not known."
+	r.Long = r.Short + "\n\nCHANGE is how much the count has changed since it was last recorded in the history, which happens daily by default.\n" +
+		"EXPIRING is how many memberships expire within a week. A dash means that the number is not known."
 	r.Example = "  headcount segments --search sport --sort expiring\n  headcount segments --format csv > segments.csv"
 	f := r.Flags()
 	f.StringVar(&q.Search, "search", "", "print only the titles that contain this `text`, ignoring case")

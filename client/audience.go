@@ -34,8 +34,8 @@ func Quote(title string) string { return `"` + quoteEscaper.Replace(title) + `"`
 //
 //	(sports OR "New York") AND NOT optout
 //
-// Counting may take a node up to 30 seconds, so raise [Options.AttemptTimeout] for a large cluster. A busy node is skipped.
-// See [Quote] and [AsOf].
+// Counting may take a node up to 30 seconds, so raise [Options.AttemptTimeout] for a large cluster. If a node is busy, the
+// client asks another. See [Quote] and [AsOf].
 func (c *Client) Audience(ctx context.Context, expression string, options ...ReadOption) (Audience, error) {
 	var audience Audience
 	err := c.audience(ctx, "count the audience", "/audience/count", expression, options, &audience)

@@ -16,9 +16,12 @@ type Census struct {
 	Changed       []string            `json:"changed"`       // the titles that were emptied or replaced after the cursors
 }
 
-// Census counts the segments for comparison with a snapshot that has each shard's log up to its cursor. The cursors may be the
-// Indexes of an earlier census. Without cursors, no membership is left out. `headcount verify` uses Census to compare while
-// writes go on. The token needs the role operate.
+// Census returns the counts that a snapshot of the table in PostgreSQL should have, so that the two can be compared while
+// writes go on, as `headcount verify` does. The token needs the role operate.
+//
+// The argument cursors says, for each shard, up to which log index the snapshot has the writes; the Indexes of an earlier
+// census can serve as cursors. Memberships that were written after the cursors are not in Counts, and are named in Written.
+// With nil cursors, Counts includes all memberships.
 func (c *Client) Census(ctx context.Context, cursors []uint64) (census Census, err error) {
 	texts := make([]string, len(cursors))
 	for shard, cursor := range cursors {

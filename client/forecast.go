@@ -35,10 +35,10 @@ func Until(s UnixSeconds) ReadOption { return instant("until", s) }
 // 1,000 points.
 func Step(d time.Duration) ReadOption { return length("step", d) }
 
-// From leaves the ticks before an instant out of a history.
+// From limits a history to the points at or after an instant.
 func From(s UnixSeconds) ReadOption { return instant("from", s) }
 
-// To leaves the ticks after an instant out of a history.
+// To limits a history to the points at or before an instant.
 func To(s UnixSeconds) ReadOption { return instant("to", s) }
 
 func length(name string, d time.Duration) ReadOption {

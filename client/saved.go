@@ -31,7 +31,7 @@ type ListedAudience struct {
 	SavedCount
 }
 
-// SavedHistory is the size of a saved audience at the ticks kept, in ascending order.
+// SavedHistory holds the recorded sizes of a saved audience, oldest first.
 type SavedHistory struct {
 	Points []SavedPoint  `json:"points"`
 	Gaps   []UnixSeconds `json:"gaps"` // the ticks at which the audience was not counted
@@ -103,7 +103,7 @@ func (c *Client) SavedCount(ctx context.Context, name string, options ...ReadOpt
 	return count, err
 }
 
-// SavedHistory returns what a saved audience counted at the ticks kept. See [From] and [To].
+// SavedHistory returns the recorded sizes of a saved audience, one for each tick. [From] and [To] limit the period.
 func (c *Client) SavedHistory(ctx context.Context, name string, options ...ReadOption) (SavedHistory, error) {
 	var history SavedHistory
 	_, err := c.do(ctx, aboutSaved("read the history of", http.MethodGet, name, "/history").with(options), &history)

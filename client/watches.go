@@ -43,8 +43,9 @@ func (c *Client) Watches(ctx context.Context, options ...ReadOption) ([]Watch, e
 	return reply.Watches, err
 }
 
-// ChangesPerDay returns up to 90 days on which a segment had events, oldest first. If the segment is not watched, the
-// error has a [*Problem] with status 404.
+// ChangesPerDay returns how many users have entered and left a segment on each day, oldest first. It leaves out days without
+// changes, and returns at most 90 days. If the segment is not watched (see [Client.Watch]), the error has a [*Problem] with
+// status 404.
 func (c *Client) ChangesPerDay(ctx context.Context, title string, options ...ReadOption) ([]ChangesDay, error) {
 	var reply struct{ Days []ChangesDay }
 	_, err := c.do(ctx, aboutWatch("count the changes of", http.MethodGet, title).with(options), &reply)

@@ -8,7 +8,7 @@ import (
 )
 
 // Audience counts the users who match a query, among the memberships as they are at one log index. It does not hold up Apply.
-// A segment that does not exist counts as empty. q.Now is as for [Machine.Counts].
+// A segment that does not exist counts as empty. [Machine.Counts] explains the time q.Now.
 //
 // Audience returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
 func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Result, error) {

@@ -38,8 +38,8 @@ func (m *Machine) historyPoint(at int64) (HistoryPoint, bool) {
 }
 
 // Expiring returns, for each title, the number of live memberships at now, and how many of them expire by the instant by
-// unless they are renewed. Both instants are Unix seconds, and now is as for [Machine.Counts]. The two numbers of a segment
-// belong to the same log index, but entries may be applied between one segment and the next.
+// unless they are renewed. Both instants are Unix seconds, and [Machine.Counts] explains the argument now. The two numbers of
+// a segment belong to the same log index, but entries may be applied between one segment and the next.
 func (m *Machine) Expiring(now, by int64, titles []string) (live, expiring []int64) {
 	live, expiring = make([]int64, len(titles)), make([]int64, len(titles))
 	for done := 0; done < len(titles); {

@@ -8,9 +8,10 @@ import (
 // noteBytesMax bounds the note of a tick.
 const noteBytesMax = 4 << 20
 
-// AppendNote appends the entry that gives the tick of a scheduled instant a note, which is kept for as long as its
-// [HistoryPoint] is. The entry changes nothing if the tick has a note already, or is not kept. A split leaves the
-// notes with the parent.
+// AppendNote appends to dst a log entry that attaches a note to the tick that was scheduled for the instant at. A note is
+// bytes that the machine does not interpret, such as the counts of saved audiences, and is kept for as long as the tick's
+// [HistoryPoint]. The entry changes nothing if the tick has a note already, or is not in the history. After a split, the notes
+// stay with the parent shard.
 func AppendNote(dst []byte, at int64, note []byte) []byte {
 	return append(binary.AppendUvarint(append(dst, commandVersion, kindNote), uint64(max(at, 0))), note...)
 }

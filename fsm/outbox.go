@@ -282,8 +282,8 @@ type OutboxProgress struct {
 	SmallRenewals int64 // how many written rows are small renewals: see [SmallRenewalSeconds]
 }
 
-// OutboxProgress returns how far the machine's outbox has been written and copied. It counts by entry and not by block,
-// because a slow copy may take a minute for one block. It may read from disk.
+// OutboxProgress returns how far the machine's outbox has been written and copied. The result moves with each entry that is
+// copied, so a slow copy shows progress too. It may read from disk.
 func (m *Machine) OutboxProgress() OutboxProgress {
 	m.mu.RLock()
 	o := m.mu.state.outbox

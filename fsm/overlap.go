@@ -23,9 +23,9 @@ type Overlap struct {
 	Union        int64   // users who are in any of the segments
 }
 
-// Overlap counts the users of 2 to [OverlapTitlesMax] distinct segments, of their intersection and of their union. It reads
-// the live memberships at one log index, without holding up Apply. A segment that does not exist counts as empty. now is as
-// for [Machine.Counts].
+// Overlap counts the users in each of the given segments, in all of them, and in any of them. It takes from 2 to
+// [OverlapTitlesMax] distinct titles. It reads the live memberships at one log index, without holding up Apply. A segment that
+// does not exist counts as empty. [Machine.Counts] explains the argument now.
 //
 // Overlap returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
 func (m *Machine) Overlap(ctx context.Context, now int64, titles []string) (Overlap, error) {

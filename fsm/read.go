@@ -45,7 +45,7 @@ func (m *Machine) Count(now int64, title []byte) (count int64, index uint64) {
 	return count, b.index
 }
 
-// User returns the live memberships of a user, sorted by segment. now is as for [Machine.Counts].
+// User returns the live memberships of a user, sorted by segment. [Machine.Counts] explains the argument now.
 func (m *Machine) User(now int64, id []byte) []Membership {
 	return WithoutSuppression(m.LookUp(now, id))
 }

@@ -58,7 +58,7 @@ func (n *Node) mayChangeWatches(ctx context.Context) error {
 		return err
 	}
 	if err := n.topology.Sync(ctx); err != nil {
-		return &NotApplied{Reason: "this node cannot learn which segments are watched: " + err.Error(), RetryAfter: time.Second}
+		return &NotApplied{Reason: "this node cannot learn from the cluster which segments have a feed of changes, so try again or ask another node: " + err.Error(), RetryAfter: time.Second}
 	}
 	return nil
 }
@@ -105,7 +105,7 @@ func (n *Node) Watches(r Read) ([]feed.Watch, error) {
 	}
 	if r.Linearizable {
 		if err := n.topology.Sync(n.ctx); err != nil {
-			return nil, &Behind{Code: errcode.NoLinearizableRead, Reason: "this node cannot learn which segments are watched: " + err.Error()}
+			return nil, &Behind{Code: errcode.NoLinearizableRead, Reason: "this node cannot learn from the cluster which segments have a feed of changes, so try again or ask another node: " + err.Error()}
 		}
 	}
 	since, all := n.document.Newest().Watches, []feed.Watch{}

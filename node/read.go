@@ -65,8 +65,8 @@ func (n *Node) Users(ctx context.Context, r Read, ids [][]byte, prefix string) (
 	return n.reader.Users(ctx, r, ids, prefix)
 }
 
-// History returns what a segment counted at the ticks kept whose scheduled instants
-// (Unix seconds) lie in [from, to], oldest first. It leaves out a tick that not all shards have.
+// History returns the recorded counts of a segment at the ticks whose scheduled instants (Unix seconds) lie in [from, to],
+// oldest first. It leaves out a tick that not all shards have.
 func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
 	return n.reader.History(r, title, from, to)
 }

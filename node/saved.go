@@ -14,14 +14,14 @@ func (n *Node) SavedCount(a *saved.Audience) (c saved.Count, counted bool) {
 	return n.audiences.Count(a)
 }
 
-// SavedHistory returns what a saved audience counted at the ticks kept whose instants (Unix seconds) lie in [from, to].
+// SavedHistory returns the recorded sizes of a saved audience at the ticks whose instants (Unix seconds) lie in [from, to].
 func (n *Node) SavedHistory(r Read, a *saved.Audience, from, to int64) (saved.History, error) {
 	return n.reader.SavedHistory(r, a, from, to)
 }
 
-// SaveAudience stores the Name, Q and Description of d, and returns the stored definition. was is the revision of the
-// definition to replace, or 0 to create an audience. The error is a *Refused if the audience has another revision, or else
-// an *Invalid, a *NotApplied or an *Unknown.
+// SaveAudience stores the Name, Q and Description of d, and returns the stored definition. Pass the revision of the definition
+// to replace, or 0 to create an audience. The error is a *Refused if the audience has another revision, or else an *Invalid, a
+// *NotApplied or an *Unknown.
 func (n *Node) SaveAudience(d saved.Definition, was uint64) (saved.Definition, error) {
 	if d.Q == "" {
 		return d, &Invalid{Reason: "nothing was saved: the audience needs an expression"}
@@ -29,8 +29,8 @@ func (n *Node) SaveAudience(d saved.Definition, was uint64) (saved.Definition, e
 	return n.changeAudience(d, was)
 }
 
-// DeleteAudience deletes a saved audience, which ends its history. was is the audience's present revision. It fails as
-// [Node.SaveAudience] does.
+// DeleteAudience deletes a saved audience; its history can no longer be read. Pass the audience's present revision. The errors
+// are those of [Node.SaveAudience].
 func (n *Node) DeleteAudience(name string, was uint64) error {
 	_, err := n.changeAudience(saved.Definition{Name: name}, was)
 	return err

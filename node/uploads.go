@@ -65,8 +65,10 @@ func (n *Node) EndUpload(id upload.ID) error {
 	return nil
 }
 
-// ReplaceFromUpload is [Node.Replace] with an upload's draft, which may be empty. sent is how many memberships of the upload
-// were acknowledged. The error is a *Refused if the upload cannot replace that segment. A repetition changes nothing.
+// ReplaceFromUpload replaces a segment with the memberships that an upload has sent for it, as [Node.Replace] does with
+// another segment. There may be no such memberships. The argument sent is the number of the upload's memberships that were
+// acknowledged. The error is a *Refused if the cluster has fewer than that, or if the upload cannot replace the segment for
+// another reason. A repetition changes nothing.
 func (n *Node) ReplaceFromUpload(id upload.ID, title string, sent uint64) ([]ShardIndex, error) {
 	return n.replacer.WithUpload(n.ctx, id, title, sent)
 }

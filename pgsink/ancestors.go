@@ -53,7 +53,7 @@ func (r *run) awaitParents(ctx context.Context, overtakes bool) (held []string, 
 				held = append(held, titles...)
 				break
 			}
-			r.sink.stats.waits(r.stream, fmt.Sprintf("shard %d must first copy the writes from before the split", shard))
+			r.sink.stats.waits(r.stream, fmt.Sprintf("shard %d must first copy its earlier writes to PostgreSQL, up to the split", shard))
 			if looks%int(time.Minute/parentsEvery) == 0 {
 				r.logger.Warn("this shard's copy to PostgreSQL waits until its parent shard's writes from before the split are copied", "parent", shard, "cursor", theirs.Through, "until", index)
 			}

@@ -38,8 +38,8 @@ type run struct {
 
 // Run copies the outbox to PostgreSQL until ctx ends, which is when this node stops leading the shard. It then waits for its
 // goroutines and returns nil. A flush in flight is cut off, and the next leader finds out whether that flush was committed. No
-// failure of PostgreSQL or of the outbox makes it return; the only error is for an invalid Stream. For a restored cluster, forks
-// lists where the log diverged from earlier clusters, the latest first.
+// failure of PostgreSQL or of the outbox makes it return; the only error is for an invalid Stream. For a restored cluster, the
+// argument forks gives the points at which the log diverged from the logs of earlier clusters, the latest first.
 func (s *Sink) Run(ctx context.Context, st Stream, ob Outbox, forks ...Fork) error {
 	if err := st.check(); err != nil {
 		return fmt.Errorf("copy to PostgreSQL: %w", err)

@@ -80,8 +80,8 @@ func (s *Sink) Wait(shard uint32) string {
 	return ""
 }
 
-// Conversion says how far the conversion of the table users from an earlier release's layout has come. It is empty if
-// that is done, and on all nodes but the leader of shard 0.
+// Conversion describes the progress of converting the table "users" to the current layout. The result is empty once the
+// conversion is done. Only the leader of shard 0 converts, so the result is always empty on other nodes.
 func (s *Sink) Conversion() string { return s.schema.Conversion() }
 
 // UpkeepFailures names the deletions in the background that fail, each with its error. The list is empty on all nodes but the

@@ -229,7 +229,7 @@ func TestACopyThatIsBehindWithSmallRenewalsNamesTheStep(t *testing.T) {
 		}
 		return cmp.Or(err, fmt.Errorf("%v", found))
 	})
-	s.run("status").Want(t, 0, "postgres: 100% of the new rows")
+	s.run("status").Want(t, 0, "postgres: 100% of the rows written")
 
 	s.setStep(hourSeconds)
 	harness.Eventually(t, harness.FindingWithin, "the end of the advice", func() error {

@@ -8,6 +8,6 @@ func StepAdvice(avoidable, written int64) string {
 	if written == 0 || 2*avoidable <= written {
 		return ""
 	}
-	return fmt.Sprintf("%d%% of the new rows move an expiry by less than an hour: to avoid these rows, set write.expiry_step to 1h and "+
-		"write.expiry_step_applies_to to all (docs/PAGE_VIEWS.md)", min(100*avoidable/written, 100))
+	return fmt.Sprintf("%d%% of the rows written to PostgreSQL only move an expiry by less than an hour: to avoid these writes, "+
+		"use the settings write.expiry_step: 1h and write.expiry_step_applies_to: all (docs/PAGE_VIEWS.md)", min(100*avoidable/written, 100))
 }

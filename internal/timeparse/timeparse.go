@@ -97,7 +97,7 @@ func (p Parser) Expiry(text string) (int64, error) {
 	}
 	seconds := RoundUp(at)
 	if seconds < Earliest {
-		return 0, refuse(nil, text, "is before the year 2000: write when the membership ends")
+		return 0, refuse(nil, text, "is before the year 2000: give the time at which the membership ends")
 	}
 	return seconds, nil
 }

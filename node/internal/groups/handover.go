@@ -41,7 +41,7 @@ func (g *Groups) HandOver(ctx context.Context, group *raftgroup.Group, grade fit
 		return false
 	case !errors.Is(err, raft.ErrLeadershipTransferInProgress) && g.mayResign(grade, g.otherVoters(group, mayLead)):
 		group.Resign(term)
-		logger.Warn("this node is too slow to transfer the leadership, and has resigned", "err", err)
+		logger.Warn("this slow node could not hand its leadership over, so it has resigned and the other replicas will elect a leader", "err", err)
 	default:
 		logger.Info("leadership not handed over", "toOneOf", successors, "err", err)
 	}

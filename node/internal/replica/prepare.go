@@ -140,7 +140,7 @@ func (r *Replica) announceSplits(ctx context.Context) {
 		}
 		failpoint.Reach(failpoint.SplitPrepared, r.Group.Name())
 		if err := r.Cluster.Propose(ctx, cluster.Command{Prepared: &split}); err != nil {
-			r.logger.Debug("the cluster has not noted that the split is prepared", "err", err)
+			r.logger.Debug("this shard is ready to split, but could not tell the cluster so; trying again", "err", err)
 			wait.Pause(ctx, prepareEvery)
 		}
 	}

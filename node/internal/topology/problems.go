@@ -69,7 +69,7 @@ func shardsDown(s *cluster.State, missing []string, leaderless []int) (found []f
 	if lost != nil {
 		f := finding.New(finding.ShardDown, "shards %v have no majority: %s", lost, effect).In(lost...)
 		if r := s.Replacement; r != nil {
-			f = f.Also("; the replacement of segment %s by %s waits for these shards, and counts that include either segment fail until then", finding.Titles{r.Title}, finding.Titles{r.With})
+			f = f.Also("; the replacement of segment %s by %s waits for these shards, and counts that include either segment fail until the shards have a majority again", finding.Titles{r.Title}, finding.Titles{r.With})
 		}
 		if len(slices.Compact(remedies)) > 1 {
 			remedies[0] = "start " + strings.Join(missing, ", ")

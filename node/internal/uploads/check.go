@@ -42,7 +42,7 @@ func (co *Coordinator) Progress(ctx context.Context, id upload.ID, title string)
 	return p, nil
 }
 
-// CheckReplace fails unless an upload can replace a segment, or has done so. sent is how many memberships were
+// CheckReplace fails unless an upload can replace a segment, or has done so. The argument sent counts the memberships
 // acknowledged to the upload's client. The shards have fewer only if all their disks were reverted to an older state,
 // which the shards cannot detect in any other way.
 func (co *Coordinator) CheckReplace(ctx context.Context, id upload.ID, title string, sent uint64) (done bool, err error) {

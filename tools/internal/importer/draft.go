@@ -114,7 +114,7 @@ func (m *importer) discard(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), tidyTimeout)
 	defer cancel()
 	if _, err := m.headcount.Empty(ctx, draft); err != nil {
-		return fmt.Errorf("the unfinished list %q may be left, and would show in counts and lookups: remove it with headcount empty: %w", draft, err)
+		return fmt.Errorf("the unfinished list %q may still exist as a segment, and would show in counts and lookups: remove that segment with headcount empty: %w", draft, err)
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 	var end record.End
 	if r.hasInstant {
 		if end.Expiry = timeparse.RoundUp(r.expiresAt); end.Expiry < timeparse.Earliest {
-			problem = fmt.Sprintf("its expiry %s is before the year 2000: write when the membership ends", r.expiresAt.UTC().Format(time.RFC3339))
+			problem = fmt.Sprintf("its expiry %s is before the year 2000: give the time at which the membership ends", r.expiresAt.UTC().Format(time.RFC3339))
 		}
 	} else if text := valueOf(r.texts[roleExpiry]); text != "" {
 		end.Expiry, problem, err = v.instant(text)

@@ -306,7 +306,7 @@ func TestParquetTimesWithoutAZoneAreInThatOfTheImport(t *testing.T) {
 	like := withEnd
 	like.Segment, like.Instants.Zone = "s", berlin(t)
 	wantShort(t, "times", inShort(readFiles(t, like, "", ".")),
-		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, null s, 1 s, ./5: row 1: its expiry 0001-01-01T00:00:00Z is before the year 2000: write when the membership ends", int64(at("2027-12-27T23:00:00Z"))))
+		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, null s, 1 s, ./5: row 1: its expiry 0001-01-01T00:00:00Z is before the year 2000: give the time at which the membership ends", int64(at("2027-12-27T23:00:00Z"))))
 }
 
 func TestWhatCannotBeReadIsNamed(t *testing.T) {

@@ -20,7 +20,7 @@ var grouped = regexp.MustCompile(`^[1-9]\d{0,2}(\.\d{3})+$`)
 func (f *File) order(found *Found, r *rawRecord) error {
 	text := valueOf(r.texts[roleOrder])
 	if r.mayHaveApostrophe && !f.Verbatim && strings.IndexByte(text, '.') <= len("999") && grouped.MatchString(text) { // only a CSV has no types
-		return fmt.Errorf("its order %s seems to have a point between the thousands, and would count as less than 1000: write the numbers without that point, or say --verbatim if that is a fraction", text)
+		return fmt.Errorf("its order value %s seems to use a dot as the thousands separator, and would be read as less than 1000: write the numbers without separators, or say --verbatim if the dot is a decimal point", text)
 	}
 	if strings.ContainsAny(text, ":/-") {
 		switch at, err := f.Instants.Parse(text); {

@@ -231,13 +231,13 @@ func (t *Table) expiry(value any, oid uint32) (seconds int64, problem string, er
 			v = timeparse.In(v, t.Zone)
 		}
 		if seconds = timeparse.RoundUp(v); seconds < timeparse.Earliest {
-			problem = "its expiry is before the year 2000: select when the membership ends"
+			problem = "its expiry is before the year 2000: have the query return the time at which the membership ends"
 		}
 	case pgtype.InfinityModifier:
 		if v == pgtype.Infinity {
 			return record.Never, "", nil
 		}
-		problem = "its expiry is -infinity: select when the membership ends"
+		problem = "its expiry is -infinity: have the query return the time at which the membership ends"
 	case int64:
 		if v == math.MaxInt64 {
 			return record.Never, "", nil

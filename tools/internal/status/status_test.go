@@ -90,7 +90,7 @@ func TestStatusSaysWhenTheCopyWillHaveCaughtUp(t *testing.T) {
 			State: "catching-up", WrittenPerSecond: 5000, CopiedPerSecond: 90_000, CatchUpSeconds: 789,
 		},
 		"is falling further behind: 9 rows/s are written, 0 copied": {State: "falling-behind", WrittenPerSecond: 9},
-		"is falling further behind: 9 rows/s are written, 0 copied\npostgres: 88% of the new rows move an expiry by less than an hour": {
+		"is falling further behind: 9 rows/s are written, 0 copied\npostgres: 88% of the rows written to PostgreSQL only move an expiry by less than an hour": {
 			State: "falling-behind", WrittenPerSecond: 9, AvoidablePerSecond: 8,
 		},
 		"is behind, and there is no estimate": {State: "behind"},
