@@ -81,7 +81,8 @@ func (x *exchange) dispatch() {
 		return
 	}
 	x.serveRoute()
-	if x.ctx.Response.StatusCode() < http.StatusBadRequest {
+	isList := x.route.role == access.Members // a list of members has judged its own age, after its waits
+	if !isList && x.ctx.Response.StatusCode() < http.StatusBadRequest {
 		x.recheckAge(age)
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/valyala/fasthttp"
-
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
@@ -19,37 +17,46 @@ const (
 	ageUntold = time.Second
 )
 
-// ageCheck is the result of [exchange.checkAge]. It is zero for a request that has no age.
+// ageCheck is the age of some shards at one moment. [exchange.checkAge] returns the zero value for a request that has no age.
 type ageCheck struct {
 	at  time.Time
 	age time.Duration
 }
 
-// checkAge tells the age of a local read before the read begins, or refuses the read. users are the IDs that are read; without
-// any, the read is of all shards. [exchange.recheckAge] must follow a read that succeeds.
+// checkAge sets Headcount-Age before a local read begins. If the age exceeds max_age, it refuses the read and returns false.
+// users are the IDs that are read; without any, the read is of all shards. [exchange.recheckAge] must follow a read that
+// succeeds.
 func (x *exchange) checkAge(users ...[]byte) (_ ageCheck, ok bool) {
 	if x.route.query&query.MaxAge == 0 || x.read.Linearizable {
 		return ageCheck{}, true
 	}
-	now := time.Now()
-	age := x.ageOf(now, users)
-	return ageCheck{now, age}, x.tellAge(age)
+	first := x.ageNow(users...)
+	return first, x.admitAge(first.age)
 }
 
-// recheckAge tells a greater age, or refuses the read, if the node has got older counts than the first check knew of. A read can
-// wait for many seconds, and a shard's counts may meanwhile begin to come from a replica that is further behind. The time that
-// the read itself has taken does not count.
-func (x *exchange) recheckAge(first ageCheck, users ...[]byte) bool {
+// recheckAge raises Headcount-Age after a read, if the node's counts have become older than the first check knew. If the
+// age now exceeds max_age, it replaces any reply with a refusal, and returns false.
+func (x *exchange) recheckAge(first ageCheck, users ...[]byte) (ok bool) {
 	if first.at.IsZero() {
 		return true
 	}
-	now := time.Now()
-	age := x.ageOf(now, users) - now.Sub(first.at)
-	return age <= first.age || x.tellAge(age)
+	age := x.ageSince(first, users...)
+	if x.exceedsMaxAge(age) {
+		x.discardReply()
+	}
+	return x.admitAge(age)
 }
 
-// ageOf returns the age of the users' shards, or of all shards if there are no users.
-func (x *exchange) ageOf(now time.Time, users [][]byte) time.Duration {
+// ageSince returns the age of what was read since an earlier check, measured from the moment of that check. A read can wait for
+// many seconds, and a shard's counts may meanwhile begin to come from a replica that is further behind.
+func (x *exchange) ageSince(first ageCheck, users ...[]byte) time.Duration {
+	second := x.ageNow(users...)
+	return max(first.age, second.age-second.at.Sub(first.at))
+}
+
+// ageNow returns the age of the users' shards, or of all shards if there are no users.
+func (x *exchange) ageNow(users ...[]byte) ageCheck {
+	now := time.Now()
 	age := x.server.service.Age(now)
 	if s := x.server.sharded; s != nil && len(users) > 0 && age > ageUntold {
 		age = 0
@@ -57,22 +64,25 @@ func (x *exchange) ageOf(now time.Time, users [][]byte) time.Duration {
 			age = max(age, s.UserAge(id))
 		}
 	}
-	return age
+	return ageCheck{now, age}
 }
 
-// tellAge sets Headcount-Age for an age above ageUntold, and refuses the read if the age exceeds max_age.
-func (x *exchange) tellAge(age time.Duration) bool {
+// admitAge sets Headcount-Age for an age above ageUntold. If the age exceeds max_age, it refuses the read and returns false.
+func (x *exchange) admitAge(age time.Duration) bool {
 	if age <= ageUntold {
 		return true
 	}
 	seconds := wholeSeconds(age)
 	x.ctx.Response.Header.Set(headerAge, strconv.FormatInt(seconds, 10))
-	if !x.asked.Has(query.MaxAge) || seconds <= x.asked.MaxAge {
+	if !x.exceedsMaxAge(age) {
 		return true
 	}
-	x.ctx.Response.Header.Del(fasthttp.HeaderContentDisposition) // a reply that was ready may have been a download
 	x.problem(problem.Stale, fmt.Sprintf("this node may lack the writes of the last %d s: ask another node, or allow a larger max_age while a shard is down", seconds))
 	return false
+}
+
+func (x *exchange) exceedsMaxAge(age time.Duration) bool {
+	return age > ageUntold && x.asked.Has(query.MaxAge) && wholeSeconds(age) > x.asked.MaxAge
 }
 
 // wholeSeconds rounds an age up.

@@ -2,6 +2,9 @@ package api
 
 import (
 	"bytes"
+	"context"
+	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -11,6 +14,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/api/internal/problem"
+	"headcount/internal/audience"
+	"headcount/node"
 )
 
 // agingTown is a town that tells one age when it is first asked, and then the age of counts as of a fixed moment.
@@ -73,6 +78,106 @@ func TestTheWaitOfAReadDoesNotAddToItsAge(t *testing.T) {
 		got := service.answer("GET", "/segments/a/count?max_age=3", "")
 		if got.StatusCode() != 200 || string(got.Header.Peek(headerAge)) != "3" {
 			t.Errorf("%v, want 200 and the age 3", got)
+		}
+	})
+}
+
+func newlyOld(town *town) *agingTown {
+	return &agingTown{town: town, asOf: time.Now().Add(-time.Minute)}
+}
+
+func TestALateRefusalHasNoHeaderOfTheDiscardedReply(t *testing.T) {
+	const origin = "https://dash.example"
+	counts := make(map[string]int)
+	for i := range 100 { // enough to be compressed
+		counts[fmt.Sprint("segment-", i)] = 1
+	}
+	answer := func(target string) *fasthttp.Response {
+		service := newlyOld(newTown().people(counts))
+		server := New(service, service.town, Options{Now: service.clock}.withDefaults())
+		server.SetPolicy(Policy{Origins: []string{origin}})
+		ctx := prepared("GET", target, "", "")
+		ctx.Request.Header.Set("Accept-Encoding", "gzip")
+		ctx.Request.Header.Set("Origin", origin)
+		server.serve(ctx)
+		return &ctx.Response
+	}
+	if got := answer("/segments/count"); string(got.Header.ContentEncoding()) != "gzip" || got.Header.Peek("ETag") == nil {
+		t.Fatalf("the reply lacks the headers to be dropped: %v", &got.Header)
+	}
+	got := answer("/segments/count?max_age=5")
+	if got.StatusCode() != 503 || len(got.Header.ContentEncoding()) > 0 || got.Header.Peek("ETag") != nil {
+		t.Errorf("%v, want a plain 503", got)
+	}
+	if string(got.Header.Peek("Access-Control-Allow-Origin")) != origin || got.Header.Peek(headerAge) == nil {
+		t.Errorf("%v, want an age that the page may read", got)
+	}
+}
+
+// watchedBackup notes that its backup was closed.
+type watchedBackup struct {
+	*agingTown
+	io.Reader
+	closed bool
+}
+
+func (w *watchedBackup) Backup(node.Read) (io.ReadCloser, error) { return w, nil }
+
+func (w *watchedBackup) Close() error {
+	w.closed = true
+	return nil
+}
+
+func TestALateRefusalClosesTheDiscardedStream(t *testing.T) {
+	service := &watchedBackup{agingTown: newlyOld(newTown()), Reader: strings.NewReader("backup")}
+	ctx := prepared("GET", "/cluster/backup?max_age=5", "", "")
+	New(service, service.town, Options{}.withDefaults()).serve(ctx)
+	if !service.closed || ctx.Response.StatusCode() != 503 {
+		t.Errorf("closed: %t, %v", service.closed, &ctx.Response)
+	}
+}
+
+// agingShard is an agingTown in which only the shard of the user "old" gets old.
+type agingShard struct{ *agingTown }
+
+func (agingShard) Weaknesses() []string { return nil }
+
+func (agingShard) UserAge(id []byte) time.Duration {
+	if string(id) == "old" {
+		return time.Minute
+	}
+	return 0
+}
+
+func TestALookupIsRefusedLateOnlyForItsOwnShards(t *testing.T) {
+	for id, want := range map[string]int{"old": 503, "fresh": 200} {
+		for _, ctx := range []*fasthttp.RequestCtx{
+			prepared("GET", "/users/"+id+"?max_age=5", "", ""),
+			prepared("POST", "/users/lookup?max_age=5", "application/json", `{"IDs":["`+id+`"]}`),
+		} {
+			service := agingShard{newlyOld(newTown())}
+			if New(service, service.town, Options{}.withDefaults()).serve(ctx); ctx.Response.StatusCode() != want {
+				t.Errorf("%s for %s: %v, want %d", ctx.RequestURI(), id, &ctx.Response, want)
+			}
+		}
+	}
+}
+
+// agingScan is a town whose counts get a minute old while an audience is counted.
+type agingScan struct{ *town }
+
+func (a agingScan) Audience(ctx context.Context, r node.Read, e audience.Expr, at int64, rank bool) (node.Audience, error) {
+	a.age = time.Minute
+	return a.town.Audience(ctx, r, e, at, rank)
+}
+
+func TestASavedCountIsAsOfTheCountsThatWereScanned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		town := newTown().saves("new", "x")
+		ctx := prepared("GET", "/audiences/new/count", "", "")
+		New(agingScan{town}, town, Options{Now: town.clock}.withDefaults()).serve(ctx)
+		if want := fmt.Sprintf(`"asOf":%d`, town.clock().Unix()-60); !bytes.Contains(ctx.Response.Body(), []byte(want)) {
+			t.Errorf("%v, want %s", &ctx.Response, want)
 		}
 	})
 }

@@ -3,6 +3,8 @@ package api
 import (
 	"time"
 
+	"github.com/valyala/fasthttp"
+
 	"headcount/api/internal/problem"
 )
 
@@ -56,4 +58,13 @@ func (s *Server) problemOf(err error, otherwise problem.Kind, r *route) (kind pr
 		return otherwise, otherwise.Explain(""), 0
 	}
 	return f.Kind.WithCode(f.Code), f.Kind.Explain(f.Reason), f.RetryAfter
+}
+
+// discardReply drops the reply with its headers, and closes its stream. A page that may read replies may also read the next one.
+func (x *exchange) discardReply() {
+	isShared := x.ctx.Response.Header.Peek(fasthttp.HeaderAccessControlAllowOrigin) != nil
+	x.ctx.Response.Reset()
+	if isShared {
+		x.shareWith(x.ctx.Request.Header.Peek(fasthttp.HeaderOrigin))
+	}
 }

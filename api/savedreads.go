@@ -2,7 +2,6 @@ package api
 
 import (
 	"slices"
-	"time"
 
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
@@ -80,12 +79,13 @@ func (x *exchange) getSavedCount() {
 		if !x.mayScan() {
 			return
 		}
-		if !x.read.Linearizable {
-			now = now.Add(-x.server.service.Age(time.Now()))
-		}
+		before := x.ageNow()
 		scanned, ok := x.scan(a.Expr, false)
 		if !ok {
 			return
+		}
+		if !x.read.Linearizable {
+			now = now.Add(-x.ageSince(before))
 		}
 		count = saved.Count{Users: scanned.UsersCount, Empty: scanned.Empty, AsOf: max(now.Unix(), 0)}
 	}

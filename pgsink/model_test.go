@@ -49,7 +49,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 		if drainFirst {
 			outbox.Drain(t)
 		}
-		// New leaders find the renewals as a backlog. A leader that has met a failure avoids some routes for a while.
+		// A leader that has met a failure avoids some routes for a while, so new leaders get the renewals, as a backlog.
 		if round%50 == firstRenewal {
 			stopLeaders()
 		}
