@@ -76,6 +76,21 @@ func TestAHealthyFirstStartLogsNoWarning(t *testing.T) {
 	}
 }
 
+func TestAWebhookIsAWarningOnlyIfItKeepsWaitingForPostgres(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSiteOf(t, 1, harness.Settings{})
+	log := s.Nodes[0].Log
+	wantQuietLogs(t, log) // the webhook began before the database had its tables
+
+	postgres.Execute(t, s.database, `ALTER TABLE headcount_webhooks RENAME TO elsewhere`)
+	harness.Eventually(t, time.Minute, "a warning about the webhook", func() error {
+		if !strings.Contains(strings.Join(warningsIn(t, log), ""), "a webhook waits for PostgreSQL") {
+			return errors.New("the node has not logged it")
+		}
+		return nil
+	})
+}
+
 func TestDevLogsNoWarning(t *testing.T) {
 	harness.ParallelLight(t)
 	dir := postgres.Dir(t)

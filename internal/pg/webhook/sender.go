@@ -45,6 +45,8 @@ type sender struct {
 	reached string // stands in for a position that PostgreSQL does not have yet, or has lost
 	pending int    // events of the batch that is being retried, which must not grow
 	reset   reset  // the latest reset
+
+	warnedUnfed bool // the present wait for PostgreSQL is in the log
 }
 
 // reset takes a webhook from a position that is gone to the end of the feed. A receiver may have acted on an attempt that
@@ -74,15 +76,13 @@ func (s *sender) run(ctx context.Context) {
 		err := s.attempt(ctx)
 		s.tried = true
 		if _, ok := errors.AsType[*feedError](err); ok && ctx.Err() == nil {
-			if _, known := s.unfed.get(s.hook.Name); !known {
-				s.logger.Warn("a webhook waits for PostgreSQL", "webhook", s.hook.Name, "err", err)
-			}
-			s.unfed.extend(s.hook.Name, began, "fails: "+err.Error())
+			s.noteUnfed(began, err)
 			wait.Pause(ctx, min(backoff, feedBackoffMax))
 			backoff = min(backoff*3/2, backoffMax)
 			continue
 		}
 		s.unfed.end(s.hook.Name)
+		s.warnedUnfed = false
 		if err == nil || ctx.Err() != nil {
 			s.failing.end(s.hook.Name)
 			backoff = backoffMin
@@ -96,6 +96,16 @@ func (s *sender) run(ctx context.Context) {
 		s.logger.Warn("a webhook has failed, and is tried again", "webhook", s.hook.Name, "in", pause.Round(time.Millisecond), "err", err)
 		wait.Pause(ctx, pause)
 		backoff = min(backoff*3/2, backoffMax)
+	}
+}
+
+// noteUnfed records that PostgreSQL has failed an attempt, and warns once if that lasts. A short wait is normal at a first start,
+// while the tables are created.
+func (s *sender) noteUnfed(began time.Time, err error) {
+	s.unfed.extend(s.hook.Name, began, "fails: "+err.Error())
+	if waiting, _ := s.unfed.get(s.hook.Name); !s.warnedUnfed && time.Since(waiting.since) >= failingAfter {
+		s.warnedUnfed = true
+		s.logger.Warn("a webhook waits for PostgreSQL", "webhook", s.hook.Name, "err", err)
 	}
 }
 
