@@ -81,7 +81,7 @@ func (x *exchange) dispatch() {
 		return
 	}
 	x.serveRoute()
-	isList := x.route.role == access.Members // a list of members has judged its own age, after its waits
+	isList := x.route.role == access.Members // a list of members checks the age of its own snapshot
 	if !isList && x.ctx.Response.StatusCode() < http.StatusBadRequest {
 		x.recheckAge(age)
 	}

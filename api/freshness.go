@@ -17,7 +17,7 @@ const (
 	ageUntold = time.Second
 )
 
-// ageCheck is the age of some shards at one moment. [exchange.checkAge] returns the zero value for a request that has no age.
+// ageCheck is the age of some shards at one moment. The zero value is for writes and linearizable reads.
 type ageCheck struct {
 	at  time.Time
 	age time.Duration

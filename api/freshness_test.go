@@ -137,6 +137,17 @@ func TestALateRefusalClosesTheDiscardedStream(t *testing.T) {
 	}
 }
 
+func TestAListOfMembersIsNotRefusedLate(t *testing.T) {
+	service := newlyOld(newTown().members(60, map[string]string{"a": "u1"}))
+	server := New(service, service.town, Options{Now: service.clock}.withDefaults())
+	server.SetPolicy(Policy{MemberLists: true})
+	ctx := prepared("GET", "/segments/a/users?max_age=1h", "", "")
+	service.asOf = time.Now().Add(-2 * time.Hour)
+	if server.serve(ctx); ctx.Response.StatusCode() != 200 {
+		t.Errorf("%v, want the list", &ctx.Response)
+	}
+}
+
 // agingShard is an agingTown in which only the shard of the user "old" gets old.
 type agingShard struct{ *agingTown }
 

@@ -60,7 +60,7 @@ func (s *Server) problemOf(err error, otherwise problem.Kind, r *route) (kind pr
 	return f.Kind.WithCode(f.Code), f.Kind.Explain(f.Reason), f.RetryAfter
 }
 
-// discardReply drops the reply with its headers, and closes its stream. A page that may read replies may also read the next one.
+// discardReply drops the reply and its headers, except those for CORS. It closes a streamed body.
 func (x *exchange) discardReply() {
 	isShared := x.ctx.Response.Header.Peek(fasthttp.HeaderAccessControlAllowOrigin) != nil
 	x.ctx.Response.Reset()

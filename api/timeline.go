@@ -24,8 +24,7 @@ func (x *exchange) getForecast() {
 	x.replyPoints(title, points, err)
 }
 
-// getHistory answers with the recorded counts of a segment: at all ticks,
-// where the client names no bounds.
+// getHistory answers with the recorded counts of a segment, in the period that the client names, or at all ticks.
 func (x *exchange) getHistory() {
 	title, ok := x.title(0)
 	if !ok {

@@ -29,8 +29,8 @@ func (n *Node) SaveAudience(d saved.Definition, was uint64) (saved.Definition, e
 	return n.changeAudience(d, was)
 }
 
-// DeleteAudience deletes a saved audience; its history can no longer be read. Pass the audience's present revision. The errors
-// are those of [Node.SaveAudience].
+// DeleteAudience deletes a saved audience and its history. Pass the audience's present revision. The errors are
+// those of [Node.SaveAudience].
 func (n *Node) DeleteAudience(name string, was uint64) error {
 	_, err := n.changeAudience(saved.Definition{Name: name}, was)
 	return err

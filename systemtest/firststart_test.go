@@ -80,7 +80,11 @@ func TestAWebhookIsAWarningOnlyIfItKeepsWaitingForPostgres(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSiteOf(t, 1, harness.Settings{})
 	log := s.Nodes[0].Log
-	wantQuietLogs(t, log) // the webhook began before the database had its tables
+	s.put("vip", "30d", "ann")
+	s.crm.Await(0, "ann")
+	if lines := warningsIn(t, log); len(lines) > 0 { // the webhook starts before the database has its tables
+		t.Errorf("the first start has warnings:\n%s", strings.Join(lines, ""))
+	}
 
 	postgres.Execute(t, s.database, `ALTER TABLE headcount_webhooks RENAME TO elsewhere`)
 	harness.Eventually(t, time.Minute, "a warning about the webhook", func() error {

@@ -6,8 +6,8 @@ import (
 	"headcount/node/internal/mirror"
 )
 
-func TestAReadStopsWaitingBeforeAMirrorTakesOldCounts(t *testing.T) {
+func TestAPlainCountStopsWaitingBeforeAMirrorTakesOldCounts(t *testing.T) {
 	if readTimeout >= mirror.AgeTrustedFor {
-		t.Errorf("a read waits for up to %v, but a mirror holds old counts back for only %v", readTimeout, mirror.AgeTrustedFor)
+		t.Errorf("a count waits for up to %v, but a mirror holds old counts back for only %v", readTimeout, mirror.AgeTrustedFor)
 	}
 }

@@ -161,8 +161,8 @@ func (e *eraser) awaitRows(ctx context.Context) error {
 		return fmt.Errorf("all users are erased, but PostgreSQL was not checked: %w", interrupted(ctx, err))
 	case e.receipt.Remaining > 0:
 		e.receipt.Postgres = RowsRemain
-		return fmt.Errorf("all users were erased, but PostgreSQL still has rows for %s, such as %q: either these users were added again, which --suppress prevents, "+
-			"or PostgreSQL has refused to delete their rows, which headcount status shows", display.Counted(e.receipt.Remaining, "user"), e.remain)
+		return fmt.Errorf("all users are erased, but PostgreSQL has rows for %s, such as %q: either these users are members again, which --suppress prevents, "+
+			"or PostgreSQL refuses to delete their rows, which headcount status shows", display.Counted(e.receipt.Remaining, "user"), e.remain)
 	case e.receipt.Postgres == RowsGone:
 		e.say("PostgreSQL has no membership of these users any more (waited %s)", time.Since(began).Round(time.Millisecond))
 	}
