@@ -8,11 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptrace"
 	"net/url"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -59,10 +57,12 @@ type request struct {
 	ifMatch     string  // the entity tag that a write requires
 	ifAbsent    bool    // the write only creates
 
-	retryUntil time.Time // of a [Writer]'s batch: rounds are repeated until then, whatever [Options.RetriesMax] says
+	sendBy time.Time // of a [Writer]'s batch, which gets one round: no attempt sends it later
 }
 
-func (r request) isBatch() bool { return !r.retryUntil.IsZero() }
+func (r request) isBatch() bool { return !r.sendBy.IsZero() }
+
+func (r request) isOverdue() bool { return r.isBatch() && time.Now().After(r.sendBy) }
 
 func (r request) isRead() bool { return r.method == http.MethodGet || r.question }
 
@@ -75,8 +75,11 @@ func (r request) isRepeatable() bool {
 // attempt sends the request to one URL and decodes the reply into value, if any.
 // Its error is a *Problem or a *transportError, or says why the reply made no sense.
 func (c *Client) attempt(ctx context.Context, at int, r request, value any) (http.Header, error) {
-	if c.passesOver(ctx, at, r) {
+	if !r.isOverdue() && c.passesOver(ctx, at, r) {
 		return nil, &transportError{sent: false, err: errFrozen}
+	}
+	if r.isOverdue() { // perhaps only since the probe
+		return nil, &transportError{sent: false, err: errOverdue}
 	}
 	if stream, ok := value.(*io.ReadCloser); ok {
 		return c.open(ctx, at, r, stream)
@@ -86,7 +89,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	defer c.watch(watched, at, r, giveUp)()
 	attemptCtx, cancel := context.WithTimeout(watched, c.options.AttemptTimeout+r.wait)
 	defer cancel()
-	var trace attemptTrace
+	trace := attemptTrace{isWrite: !r.isRead(), giveUp: giveUp}
 	message, err := r.message(c.traced(attemptCtx, at, &trace), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, &transportError{sent: false, err: err}
@@ -103,7 +106,8 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 	case err != nil && ctx.Err() != nil:
 		return nil, &transportError{sent: trace.connected.Load(), err: ctx.Err()}
 	case err != nil && watched.Err() != nil:
-		return nil, &transportError{sent: trace.connected.Load(), err: errFrozen}
+		cause := context.Cause(watched)
+		return nil, &transportError{sent: trace.connected.Load(), stale: errors.Is(cause, errResending), err: cause}
 	case err != nil && attemptCtx.Err() != nil:
 		err = fmt.Errorf("no reply within %s: %w", c.options.AttemptTimeout+r.wait, attemptCtx.Err())
 		return nil, &transportError{sent: trace.connected.Load(), err: err}
@@ -141,27 +145,6 @@ func (c *Client) warn(header http.Header, body []byte) {
 	if reply.Warning != "" {
 		c.options.Warned(reply.Warning)
 	}
-}
-
-// attemptTrace is how far an attempt has come.
-type attemptTrace struct {
-	connected atomic.Bool // the request may have been sent
-	reused    atomic.Bool // on a connection that was kept alive
-	answered  atomic.Bool
-}
-
-// traced returns the context for a request to a URL.
-func (c *Client) traced(ctx context.Context, at int, trace *attemptTrace) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(info httptrace.GotConnInfo) {
-			trace.connected.Store(true)
-			trace.reused.Store(info.Reused)
-		},
-		GotFirstResponseByte: func() {
-			trace.answered.Store(true)
-			c.hear(at)
-		},
-	})
 }
 
 // message builds the HTTP request.
@@ -245,6 +228,7 @@ func problemOf(status int, header http.Header, body []byte) *Problem {
 	}
 	if !problem.foreign {
 		problem.Code, _ = document.Code.(string)
+		problem.cutShort = document.Type == problemURN+"partly-applied"
 	}
 	if document.Rejected > 0 {
 		problem.bulk = &document.BulkResult

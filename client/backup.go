@@ -28,7 +28,7 @@ func (c *Client) open(ctx context.Context, at int, r request, stream *io.ReadClo
 		}
 	}()
 	defer c.watch(ctx, at, r, cancel)()
-	var trace attemptTrace
+	trace := attemptTrace{isWrite: !r.isRead(), giveUp: cancel}
 	message, err := r.message(c.traced(ctx, at, &trace), c.urls[at], c.options.Token)
 	if err != nil {
 		return nil, err

@@ -1,14 +1,9 @@
 package client
 
 import (
-	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"iter"
-	"maps"
-	"net/http"
-	"net/url"
 	"slices"
 )
 
@@ -18,8 +13,6 @@ const (
 	bulkBytesMax   = 1<<20 - 1 // nginx takes 1 MiB by default
 	rejectionsMax  = 100
 )
-
-var newline = []byte("\n")
 
 // BulkResult counts the records of a bulk write by their outcome. The fields from Created to Superseded each count the records
 // with the [Status] of that name.
@@ -34,7 +27,7 @@ type BulkResult struct {
 	Superseded int64 `json:"superseded"`
 	Rejected   int64 `json:"rejected"` // the invalid records, which were not applied and would be rejected again
 
-	Rejections []Rejection `json:"rejections"` // the reasons for the first 100 rejected records
+	Rejections []Rejection `json:"rejections"` // the reasons for the first 100 rejected records: see [Options.AllRejections]
 	Version    Version     `json:"-"`          // the version of the whole stream, for [AtLeast]
 }
 
@@ -66,7 +59,7 @@ func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkRe
 }
 
 func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[Change]) (BulkResult, error) {
-	s := stream{client: c, upload: upload, bytesMax: bulkBytesMax}
+	s := stream{client: c, upload: upload, allRejections: c.options.AllRejections, bytesMax: bulkBytesMax}
 	var (
 		body, line []byte
 		records    int64 // in body
@@ -93,85 +86,8 @@ func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[C
 	return s.total, err
 }
 
-// stream is the state of one WriteAll across its requests.
-type stream struct {
-	client   *Client
-	upload   string // the upload's ID; "": none
-	total    BulkResult
-	sent     int64   // records of the requests before
-	effects  effects // of the lines that are sent next
-	bytesMax int     // of the next requests' bodies, unless one record alone has more
-}
-
-// send sends whole lines, in smaller requests if a node or a proxy refuses a request as too large.
-func (s *stream) send(ctx context.Context, lines []byte) error {
-	for len(lines) > 0 {
-		body := s.first(lines)
-		records := int64(bytes.Count(body, newline))
-		result, err := s.putRecords(ctx, records, body)
-		var problem *Problem
-		if errors.As(err, &problem) && problem.Status == http.StatusRequestEntityTooLarge && records > 1 {
-			s.bytesMax = len(body) / 2
-			continue
-		}
-		if err != nil {
-			return err
-		}
-		s.total.add(result, s.sent)
-		s.sent += records
-		lines = lines[len(body):]
-	}
-	return nil
-}
-
-// first returns as many of the lines as a request may have, and at least one.
-func (s *stream) first(lines []byte) []byte {
-	if len(lines) <= s.bytesMax {
-		return lines
-	}
-	end := max(bytes.LastIndex(lines[:s.bytesMax], newline), bytes.Index(lines, newline))
-	return lines[:end+1]
-}
-
-// putRecords sends one request of the stream, which begins after the records sent.
-func (s *stream) putRecords(ctx context.Context, records int64, body []byte) (BulkResult, error) {
-	r := postingLines(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records), body, s.effects)
-	if s.upload != "" {
-		query := url.Values{"upload": {s.upload}}
-		maps.Copy(query, r.query)
-		r.query = query
-	}
-	return s.client.postLines(ctx, r, records)
-}
-
-// postingLines returns the bulk request that posts lines of records.
-func postingLines(doing string, body []byte, e effects) request {
-	r := posting(doing, "application/x-ndjson", body, e)
-	r.bulk = true
-	return r
-}
-
-// postLines sends a bulk request with the given number of records. It returns no error if all records are rejected.
-func (c *Client) postLines(ctx context.Context, r request, records int64) (BulkResult, error) {
-	var result BulkResult
-	header, err := c.do(ctx, r, &result)
-	var problem *Problem
-	if errors.As(err, &problem) && (problem.Status == http.StatusBadRequest || problem.Status == http.StatusForbidden) &&
-		problem.bulk != nil && problem.bulk.Rejected == records {
-		return *problem.bulk, nil
-	}
-	if err != nil {
-		return BulkResult{}, err
-	}
-	result.Version, err = ParseVersion(header.Get(headerVersion))
-	if err != nil {
-		return BulkResult{}, &failure{doing: r.doing, outcome: ErrUnknown, lastRound: []error{err}}
-	}
-	return result, nil
-}
-
-// add adds the result of one request to the total. sent is the number of records before that request.
-func (b *BulkResult) add(result BulkResult, sent int64) {
+// addCounts adds the counts of one request to the total.
+func (b *BulkResult) addCounts(result BulkResult) {
 	b.Created += result.Created
 	b.Renewed += result.Renewed
 	b.Unchanged += result.Unchanged
@@ -181,12 +97,4 @@ func (b *BulkResult) add(result BulkResult, sent int64) {
 	b.Suppressed += result.Suppressed
 	b.Superseded += result.Superseded
 	b.Rejected += result.Rejected
-	b.Version = b.Version.Merge(result.Version)
-	for _, rejection := range result.Rejections {
-		if len(b.Rejections) == rejectionsMax {
-			return
-		}
-		rejection.Record += sent
-		b.Rejections = append(b.Rejections, rejection)
-	}
 }

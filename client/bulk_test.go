@@ -54,6 +54,25 @@ func TestAStreamIsPutInSeveralRequests(t *testing.T) {
 	}
 }
 
+func TestAllRejectionsAreListedAndCountedOnce(t *testing.T) {
+	for _, every := range []int{1, 3, 70, 5000} {
+		server := clienttest.New(t)
+		result, err := newClient(t, client.Options{AllRejections: true}, server.URL).PutAll(t.Context(), users(21_000, every))
+		bad := 21_000 / every
+		if err != nil || result.Rejected != int64(bad) || len(result.Rejections) != bad || result.Created != int64(21_000-bad) || result.Unchanged+result.Renewed != 0 {
+			t.Fatalf("every %d: %d rejected, %d listed, %d created, %v", every, result.Rejected, len(result.Rejections), result.Created, err)
+		}
+		for i, rejection := range result.Rejections {
+			if rejection.Record != int64(every*(i+1)) {
+				t.Fatalf("every %d: rejection %d is of record %d", every, i, rejection.Record)
+			}
+		}
+		if requests := len(server.Requests()); requests > 6+bad/100 {
+			t.Errorf("every %d: %d requests", every, requests)
+		}
+	}
+}
+
 func TestAStreamStopsAtAFailedRequest(t *testing.T) {
 	server := clienttest.New(t)
 	c := newClient(t, client.Options{}, server.URL)
@@ -119,7 +138,7 @@ func TestAStreamStopsAtARecordThatIsTooLarge(t *testing.T) {
 	server := clienttest.New(t)
 	server.FailNext(clienttest.Fault{Status: 413}, clienttest.Fault{Status: 413})
 	result, err := newClient(t, client.Options{}, server.URL).PutAll(t.Context(), users(2, 3))
-	requireOutcome(t, err, client.ErrUnknown)
+	requireOutcome(t, err, client.ErrNotApplied)
 	if result.Created != 0 || len(server.Requests()) != 2 {
 		t.Errorf("%+v after %d requests", result, len(server.Requests()))
 	}

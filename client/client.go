@@ -51,6 +51,10 @@ type Options struct {
 	// cluster's write.expiry_step. It is for copying memberships from elsewhere.
 	ExactExpiries bool
 
+	// AllRejections makes [BulkResult.Rejections] list every rejected record, and not only the first 100. A reply names
+	// no more than that, so the records behind those are sent again, in smaller requests.
+	AllRejections bool
+
 	// AttemptTimeout bounds one attempt at one URL, reply included. 0: 15 seconds. A frozen node
 	// among several is given up sooner: see the package comment.
 	AttemptTimeout time.Duration
@@ -64,7 +68,7 @@ type Options struct {
 
 	// Transport carries the requests. nil: the client creates a transport that keeps up to 256 idle connections per URL. It is
 	// a *http.Transport and not an interface because the client relies on its connection trace to tell a request that was
-	// never sent from one whose outcome is unknown.
+	// never sent from one whose outcome is unknown, and to keep the transport from sending a write twice. It may speak HTTP/2.
 	Transport *http.Transport
 }
 

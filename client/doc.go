@@ -56,7 +56,7 @@
 //	the context ended            the outcome of the attempts so far, no further round
 //
 // A write whose kept-alive connection ends without a reply is sent once more within its round, unless it removes without an
-// [Order]. The first attempt counts as one with an unknown outcome.
+// [Order]. The first attempt counts as one with an unknown outcome. The same holds for a write whose stream of HTTP/2 is refused.
 //
 // The client distinguishes a node's reply from a proxy's by the type of the problem document.
 //

@@ -27,9 +27,10 @@ type Problem struct {
 	Detail     string        // says what to change; one line
 	RetryAfter time.Duration // 0 where the node named no time
 
-	bulk    *BulkResult // of a bulk request with rejected records
-	partly  bool        // some records of a bulk request were applied, as when its token is revoked meanwhile
-	foreign bool        // the reply came from a proxy, which may have sent the request on
+	bulk     *BulkResult // of a bulk request with rejected records
+	partly   bool        // some records of a bulk request were applied, as when its token is revoked meanwhile
+	cutShort bool        // the cluster has applied some records, and refused the others
+	foreign  bool        // the reply came from a proxy, which may have sent the request on
 }
 
 // Error gives the status and the detail in one line.
@@ -70,7 +71,7 @@ func outcomeOf(r request, err error) error {
 		return ErrNotApplied
 	case problem.Status < 500 && !r.bulk, problem.Status == http.StatusUnauthorized, problem.Status == http.StatusForbidden:
 		return ErrNotApplied
-	case problem.Status == http.StatusTooManyRequests:
+	case problem.Status == http.StatusTooManyRequests, problem.Status == http.StatusRequestEntityTooLarge:
 		return ErrNotApplied
 	case !problem.foreign && (problem.Status == http.StatusNotFound || problem.Status == http.StatusConflict): // of an upload
 		return ErrNotApplied
@@ -79,10 +80,12 @@ func outcomeOf(r request, err error) error {
 	}
 }
 
-// mayBeLate reports whether a failed attempt at a write may still take effect. An attempt that got a 4xx is over.
+// mayBeLate reports whether a failed attempt at a write may still take effect. An attempt that got a 4xx is over, and so
+// is a bulk request that the cluster has cut short.
 func mayBeLate(r request, err error) bool {
 	problem := problemIn(err)
-	return outcomeOf(r, err) == ErrUnknown && (problem == nil || problem.Status >= http.StatusInternalServerError)
+	isOver := problem != nil && (problem.Status < http.StatusInternalServerError || r.bulk && problem.cutShort)
+	return outcomeOf(r, err) == ErrUnknown && !isOver
 }
 
 // transient reports whether the same request may succeed later or at another URL.
@@ -119,6 +122,7 @@ type failure struct {
 	doing     string
 	outcome   error   // nil for a read
 	lastRound []error // one for each URL asked, in that order
+	mayPass   bool    // another round may succeed
 }
 
 // notSent is the failure of a write that was not sent.

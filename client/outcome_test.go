@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -33,45 +32,13 @@ func requireOutcome(t *testing.T, err, want error) {
 	}
 }
 
-func TestAnErrorSaysWhatBecameOfTheWrite(t *testing.T) {
-	for _, c := range []struct {
-		name   string
-		faults []clienttest.Fault
-		retry  int
-		want   error // nil: the write succeeds
-	}{
-		{"503", []clienttest.Fault{{Status: 503}}, 0, client.ErrNotApplied},
-		{"400", []clienttest.Fault{{Status: 400}}, 5, client.ErrNotApplied},
-		{"504", []clienttest.Fault{{Status: 504}}, 0, client.ErrUnknown},
-		{"500", []clienttest.Fault{{Status: 500}}, 5, client.ErrUnknown},
-		{"a cut connection", []clienttest.Fault{{}}, 0, client.ErrUnknown},
-		{"503, repeated", []clienttest.Fault{{Status: 503}, {Status: 503}}, 2, nil},
-		{"504, repeated", []clienttest.Fault{{Status: 504}}, 1, nil},
-		{"a lost reply, repeated", []clienttest.Fault{{Applied: true}}, 1, nil},
-		{"too many", []clienttest.Fault{{Status: 503}, {Status: 503}, {Status: 503}}, 2, client.ErrNotApplied},
-		// A proxy may have sent the request on, whatever it says.
-		{"a proxy's 502", []clienttest.Fault{{Status: 502, Proxy: true}}, 0, client.ErrUnknown},
-		{"a proxy's 503", []clienttest.Fault{{Status: 503, Proxy: true}}, 0, client.ErrUnknown},
-		{"a proxy's 504", []clienttest.Fault{{Status: 504, Proxy: true}}, 0, client.ErrUnknown},
-		{"a proxy's, repeated", []clienttest.Fault{{Status: 502, Proxy: true}, {Status: 503, Proxy: true, Applied: true}, {Status: 504, Proxy: true}}, 3, nil},
-		// The first attempt may have been applied, whatever the second one's fate.
-		{"504, then 503", []clienttest.Fault{{Status: 504}, {Status: 503}}, 1, client.ErrUnknown},
-	} {
-		t.Run(c.name, func(t *testing.T) {
-			t.Parallel()
-			server := clienttest.New(t)
-			server.FailNext(c.faults...)
-			headcount := newClient(t, client.Options{RetriesMax: c.retry}, server.URL)
-			_, err := headcount.Put(t.Context(), client.Membership{ID: "u1", Segment: "sports"})
-			if c.want == nil {
-				if err != nil || server.Memberships() != 1 {
-					t.Errorf("%d memberships, %v", server.Memberships(), err)
-				}
-				return
-			}
-			requireOutcome(t, err, c.want)
-		})
-	}
+// internal/testenv/manual tests what the clients of all languages share, against real nodes.
+
+func TestOnlyAWriterRepeatsAfter500(t *testing.T) {
+	server := clienttest.New(t)
+	server.FailNext(clienttest.Fault{Status: 500})
+	_, err := newClient(t, client.Options{RetriesMax: 5}, server.URL).Put(t.Context(), client.Membership{ID: "u1", Segment: "sports"})
+	requireOutcome(t, err, client.ErrUnknown)
 }
 
 func TestTheProblemIsFound(t *testing.T) {
@@ -94,17 +61,6 @@ func TestTheErrorOfAReadHasNoOutcome(t *testing.T) {
 	server.FailNext(clienttest.Fault{Status: 504})
 	_, err := newClient(t, client.Options{}, server.URL).Counts(t.Context())
 	requireOutcome(t, err, nil)
-}
-
-func TestRetryAfterIsHonoured(t *testing.T) {
-	t.Parallel()
-	server := clienttest.New(t)
-	server.FailNext(clienttest.Fault{Status: 503, RetryAfter: "1"})
-	began := time.Now()
-	_, err := newClient(t, client.Options{RetriesMax: 1}, server.URL).Put(t.Context(), client.Membership{ID: "u1", Segment: "sports"})
-	if took := time.Since(began); err != nil || took < time.Second {
-		t.Errorf("asked again after %s, wanted 1s: %v", took, err)
-	}
 }
 
 func TestNoWaitThatCannotHelp(t *testing.T) {
@@ -140,40 +96,12 @@ func TestTheNextURLIsAsked(t *testing.T) {
 	}
 }
 
-func TestAnUnknownOutcomeIsNotCarriedToTheNextURL(t *testing.T) {
-	slow, well := clienttest.New(t), clienttest.New(t)
+func TestAReadGoesOnToTheNextURLAfter504(t *testing.T) {
+	slow := clienttest.New(t)
 	slow.FailNext(clienttest.Fault{Status: 504})
-	c := newClient(t, client.Options{}, slow.URL, well.URL)
-	_, err := c.Delete(t.Context(), "u1", "sports")
-	requireOutcome(t, err, client.ErrUnknown)
-	if n := len(well.Requests()); n != 0 {
-		t.Errorf("the write was repeated %d times without being asked to", n)
+	if _, err := newClient(t, client.Options{}, slow.URL, clienttest.New(t).URL).Counts(t.Context()); err != nil {
+		t.Error(err)
 	}
-	slow.FailNext(clienttest.Fault{Status: 504})
-	if _, err := c.Counts(t.Context()); err != nil {
-		t.Errorf("a read was not: %v", err)
-	}
-}
-
-func TestNobodyAnswers(t *testing.T) {
-	c := newClient(t, client.Options{RetriesMax: 1}, deadURL(t), deadURL(t))
-	_, err := c.Put(t.Context(), client.Membership{ID: "u1", Segment: "sports"})
-	requireOutcome(t, err, client.ErrNotApplied)
-	if err := c.Ready(t.Context()); err == nil {
-		t.Error("nobody is ready")
-	}
-}
-
-func TestANodeThatNeverReplies(t *testing.T) {
-	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, and that is all
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer silent.Close()
-	c := newClient(t, client.Options{AttemptTimeout: time.Second}, "http://"+silent.Addr().String())
-	_, err = c.Put(t.Context(), client.Membership{ID: "u1", Segment: "sports"})
-	requireOutcome(t, err, client.ErrUnknown)
 }
 
 func TestInvalidUTF8IsNotSentAsAnotherName(t *testing.T) {
@@ -198,20 +126,14 @@ func TestARefusedTokenSaysWhetherRecordsWereApplied(t *testing.T) {
 	}
 }
 
-func TestAnUntrustedCertificateIsNotRetried(t *testing.T) {
+func TestFollowEndsAtAnUntrustedCertificate(t *testing.T) {
 	untrusted := httptest.NewTLSServer(http.NotFoundHandler())
 	defer untrusted.Close()
 	o := client.Options{RetriesMax: 2, Waiting: func(err error, _ time.Duration) { t.Fatalf("it tries again after %v", err) }}
-	c := newClient(t, o, untrusted.URL, untrusted.URL)
-	_, err := c.Delete(t.Context(), "u1", "sports")
-	requireOutcome(t, err, client.ErrNotApplied)
-	for _, err := range c.Follow(t.Context(), client.ChangesQuery{}) {
+	for _, err := range newClient(t, o, untrusted.URL, untrusted.URL).Follow(t.Context(), client.ChangesQuery{}) {
 		if err == nil || !strings.Contains(err.Error(), "certificate") {
 			t.Errorf("following: %v", err)
 		}
-	}
-	if _, err := newClient(t, o, untrusted.URL, clienttest.New(t).URL).Delete(t.Context(), "u1", "sports"); err != nil {
-		t.Errorf("with another node: %v", err)
 	}
 }
 

@@ -19,9 +19,6 @@ const (
 	backoffMax = 2 * time.Second
 )
 
-// batchPauseMax bounds a [Writer]'s wait between rounds. One node may ask for more, while another is back sooner.
-const batchPauseMax = 5 * time.Second
-
 // do sends the request, in as many rounds as the options allow, and decodes the
 // reply into value, if any.
 func (c *Client) do(ctx context.Context, r request, value any) (http.Header, error) {
@@ -57,11 +54,8 @@ func (c *Client) rounds(ctx context.Context, r request, value any, retriesMax in
 		if !r.isRead() && slices.ContainsFunc(errs, func(err error) bool { return outcomeOf(r, err) == ErrUnknown }) {
 			failed.outcome = ErrUnknown // and stays so, whatever later rounds say
 		}
-		isLast, wanted := retry == retriesMax, pause(retry, errs)
-		if r.isBatch() {
-			isLast, wanted = time.Now().After(r.retryUntil), min(wanted, batchPauseMax, c.options.RetryWaitMax)
-		}
-		if isLast || !failed.worthRepeating(r) || !c.wait(ctx, last, wanted) {
+		failed.mayPass = failed.worthRepeating(r)
+		if retry == retriesMax || r.isBatch() || !failed.mayPass || !c.wait(ctx, last, pause(retry, errs)) {
 			return nil, failed
 		}
 	}
@@ -89,7 +83,7 @@ func (c *Client) round(ctx context.Context, r request, value any) (http.Header, 
 		if r.effects != 0 && r.key == "" && mayBeLate(r, err) {
 			c.late.note(r.effects)
 		}
-		if !transient(r, err) {
+		if !transient(r, err) || errors.Is(err, errOverdue) {
 			return nil, errs
 		}
 		if isStale(err) && !askedAgain && r.isRepeatable() {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 )
@@ -31,23 +32,27 @@ type WriterOptions struct {
 	// Interval is how long a change waits for others before it is sent. 0: 100 milliseconds.
 	Interval time.Duration
 
-	// RecordsMax bounds the changes that wait or are being sent. Each takes about 250 bytes with short names, and under
-	// 1 KB with the longest. 0: 100,000.
+	// RecordsMax bounds the additions that wait or are being sent. As many removals fit beside them. Each change takes about
+	// 250 bytes with short names, and under 1 KB with the longest. 0: 100,000.
 	RecordsMax int
 
 	// DropWhenFull makes a full writer drop further changes. Otherwise [Writer.Write] blocks until there is room.
 	DropWhenFull bool
 
-	// RetryFor is how long a change is retried while the cluster accepts no writes. Keep it below the cluster's
+	// RetryFor is how long a change may be sent, counted from when its batch is due. It is then given up, even if it has
+	// only waited behind others, but it may wait a second for its first attempt. Keep RetryFor a minute below the cluster's
 	// write.order_window. 0: two minutes.
 	RetryFor time.Duration
 }
 
 // Writer collects changes, and sends them in the background. Any number of goroutines may use it at once.
 //
-// A Writer has one bulk request under way at a time, so changes take effect in the order in which it took them. After an
-// attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt could undo: see
-// "Order" in the package comment. It also retries removals, which has the same effect as sending them late.
+// A Writer has one bulk request under way at a time, so the changes of a membership take effect in the order in which it
+// took them. After an attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt
+// could undo: see "Order" in the package comment. It also retries removals, which has the same effect as sending them late.
+//
+// While the cluster has no memory or disk for additions, removals overtake them. An addition that would then undo its
+// removal is given up.
 //
 // Within a batch, a change is merged into the previous change of the same membership if it repeats that change, or only moves
 // its Expiry ahead by up to an hour. The two then succeed or fail as one.
@@ -61,14 +66,16 @@ type Writer struct {
 	ended chan struct{}      // is closed when the sending has ended
 
 	mu      sync.Mutex
-	changed sync.Cond // is signalled when a batch is due or settled, and when the writer is closed
+	changed sync.Cond // is signalled when a batch is due, when changes are settled, and when the writer is closed
 	open    *batch    // takes further changes; nil: there is none
 	sealed  []*batch  // wait to be sent, the oldest first
-	held    int       // changes in all batches, also in the one that is being sent
+	held    tally     // changes in all batches, also in the one that is being sent
 	begun   uint64    // batches, ever
 	settled uint64    // batches whose changes are all committed or reported
-	version Version   // covers the settled batches
+	version Version   // covers the settled changes
 	closed  bool
+
+	lastSize int // the changes of the last batch, which the next will probably have too
 }
 
 // NewWriter starts a [Writer], which the caller must close. The writer retries for [WriterOptions.RetryFor], whatever
@@ -88,7 +95,7 @@ func (c *Client) NewWriter(o WriterOptions) (*Writer, error) {
 	w := &Writer{options: o, abort: abort, ended: make(chan struct{})}
 	w.batchMax = min(bulkRecordsMax, max(o.RecordsMax/2, 1)) // so that one batch can fill while another is sent
 	w.changed.L = &w.mu
-	go w.run(ctx, &batchSender{client: c, options: o})
+	go w.run(ctx, &batchSender{client: c, writer: w})
 	return w, nil
 }
 
@@ -114,7 +121,7 @@ func (w *Writer) take(ctx context.Context, c Change) error {
 	if !w.closed && w.open != nil && w.open.fold(c) {
 		return nil
 	}
-	hasRoom := func() bool { return w.held < w.options.RecordsMax }
+	hasRoom := func() bool { return *w.held.of(c) < w.options.RecordsMax }
 	if !w.options.DropWhenFull {
 		if err := w.await(ctx, func() bool { return hasRoom() || w.closed }); err != nil {
 			return fmt.Errorf("%w while the writer was full: %w", ErrDropped, err)
@@ -130,12 +137,12 @@ func (w *Writer) take(ctx context.Context, c Change) error {
 		w.seal()
 	}
 	if w.open == nil {
-		w.open = newBatch(w.options.Interval, w.wake)
+		w.open = newBatch(w.lastSize, w.options.Interval, w.wake)
 		w.begun++
 	}
 	w.open.add(c)
-	w.held++
-	if len(w.open.changes) == w.batchMax {
+	*w.held.of(c)++
+	if len(w.open.entries) == w.batchMax {
 		w.seal()
 	}
 	return nil
@@ -171,15 +178,44 @@ func (w *Writer) Close(ctx context.Context) error {
 func (w *Writer) run(ctx context.Context, sender *batchSender) {
 	defer close(w.ended)
 	for b := w.next(); b != nil; b = w.next() {
-		version := sender.send(ctx, b)
+		sender.send(ctx, b)
 
 		w.mu.Lock()
-		w.held -= len(b.changes)
 		w.settled++
-		w.version = w.version.Merge(version)
 		w.changed.Broadcast()
 		w.mu.Unlock()
 	}
+}
+
+// release frees the room of changes that are settled, which is committed or reported. The version covers the committed ones.
+func (w *Writer) release(settled []entry, version Version) {
+	freed := tallyOf(settled)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.held.additions -= freed.additions
+	w.held.removals -= freed.removals
+	w.version = w.version.Merge(version)
+	w.changed.Broadcast()
+}
+
+// takeRemovals takes all removals out of the batch that is being sent and out of those that wait, so that they can be sent
+// first. It also takes out the additions that would then undo their removal.
+func (w *Writer) takeRemovals(sending *batch) (removals []*batch, overtaken []entry) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.held.removals == 0 {
+		return nil, nil
+	}
+	w.seal()
+	removed := make(map[membershipKey]bool)
+	for _, b := range slices.Backward(append([]*batch{sending}, w.sealed...)) {
+		own, undoing := b.takeRemovals(removed)
+		removals = append(removals, own)
+		overtaken = append(overtaken, undoing...)
+	}
+	slices.Reverse(removals)
+	slices.Reverse(overtaken)
+	return removals, overtaken
 }
 
 // next waits for a batch to send, and returns nil if there will be none. The open batch goes on growing for as long as
@@ -207,6 +243,7 @@ func (w *Writer) next() *batch {
 func (w *Writer) seal() {
 	if w.open != nil {
 		w.open.seal()
+		w.lastSize = len(w.open.entries)
 		w.sealed = append(w.sealed, w.open)
 		w.open = nil
 		w.changed.Broadcast()

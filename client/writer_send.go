@@ -9,91 +9,168 @@ import (
 	"time"
 )
 
+const (
+	// batchPauseMax bounds a [Writer]'s wait between rounds. One node may ask for more, while another is back sooner.
+	batchPauseMax = 5 * time.Second
+	// pauseTick is how often a writer that pauses looks for new removals, and for changes to give up.
+	pauseTick = 100 * time.Millisecond
+	// firstAttemptWait is how long a change may wait for its first attempt, however short [WriterOptions.RetryFor] is.
+	firstAttemptWait = time.Second
+	// chunkBytesMax is a size of request that a node takes or refuses as a whole.
+	chunkBytesMax = 32 << 10
+)
+
+var (
+	errOverdue      = errors.New("the cluster has not taken the change within RetryFor")
+	errWriterClosed = errors.New("the writer was closed before the cluster had taken the change")
+)
+
 // batchSender sends the batches of a [Writer], and reports the changes that fail. One goroutine uses it.
 type batchSender struct {
-	client  *Client
-	options WriterOptions
-
-	// patientSince is when the present batch began, or when the cluster last answered a batch, whichever is later. So a
-	// cluster that is only slow costs no change, and during an outage each batch is given up at the same age.
-	patientSince time.Time
-	version      Version // of the present batch
+	client    *Client
+	writer    *Writer
+	toldUntil time.Time // the end of the wait that [Options.Waiting] has last heard of
 }
 
-// send returns when each change of the batch is committed or reported. The version covers the committed changes.
-func (s *batchSender) send(ctx context.Context, b *batch) Version {
-	if b.begun.After(s.patientSince) {
-		s.patientSince = b.begun
-	}
-	s.version = nil
-	s.post(ctx, b.changes, false)
-	return s.version
+// delivery is a batch that is being sent, and how that has gone since the last success.
+type delivery struct {
+	*batch
+	bytesMax    int     // of a request
+	rounds      int     // that have failed
+	lastRound   []error // of those
+	refusal     error   // the cluster has no room for additions; nil: it has not said so
+	pausedUntil time.Time
 }
 
-// post sends changes in one request, or in several if need be. sentBefore says that they may have been applied already.
-func (s *batchSender) post(ctx context.Context, changes []Change, sentBefore bool) {
-	r, repeated := s.request(changes), false
-	r.repeated = &repeated
-	result, err := s.client.postLines(ctx, r, int64(len(changes)))
-	if problem := problemIn(err); problem != nil && problem.Status == http.StatusRequestEntityTooLarge && len(changes) > 1 {
-		for half := range slices.Chunk(changes, (len(changes)+1)/2) {
-			s.post(ctx, half, sentBefore || repeated)
+// send returns when each change of the batch is committed or reported.
+func (s *batchSender) send(ctx context.Context, b *batch) {
+	d := &delivery{batch: b, bytesMax: bulkBytesMax}
+	for len(d.entries) > 0 {
+		if d.refusal != nil && d.effects()&adds != 0 {
+			s.sendRemovalsFirst(ctx, d)
 		}
-		return
-	}
-	if err != nil {
-		var failed *failure
-		if sentBefore && errors.As(err, &failed) {
-			failed.outcome = ErrUnknown
+		sendBy := s.giveUpOverdue(ctx, d)
+		if len(d.entries) > 0 && !s.waits(ctx, d) {
+			s.post(ctx, d, sendBy)
 		}
-		s.failAll(changes, err)
-		return
-	}
-	s.patientSince = time.Now()
-	s.version = s.version.Merge(result.Version)
-
-	// A reply names only the first rejections. To learn of the others, the rest is sent again in pieces that small.
-	rest := s.reportRejections(changes, result.Rejections)
-	switch {
-	case result.Rejected <= int64(len(result.Rejections)):
-	case len(rest) < len(changes):
-		for piece := range slices.Chunk(rest, len(result.Rejections)) {
-			s.post(ctx, piece, true)
-		}
-	default:
-		s.failAll(changes, &failure{doing: r.doing, outcome: ErrUnknown, lastRound: []error{errors.New("the reply does not say which records were rejected")}})
 	}
 }
 
-func (s *batchSender) request(changes []Change) request {
-	var body []byte
-	var all effects
-	for _, c := range changes {
-		body, _ = c.appendTo(body) // the writer has checked the names
-		body = append(body, '\n')
-		all |= c.effects()
+func (s *batchSender) sendRemovalsFirst(ctx context.Context, d *delivery) {
+	removals, overtaken := s.writer.takeRemovals(d.batch)
+	s.fail(overtaken, d.refusal)
+	for _, b := range removals {
+		s.send(ctx, b)
 	}
-	r := postingLines(fmt.Sprintf("write a batch of %d changes", len(changes)), body, all)
-	r.retryUntil = s.patientSince.Add(s.options.RetryFor)
-	return r
 }
 
-// reportRejections passes the rejected changes to Failed, and returns the changes that come after the last rejection.
-func (s *batchSender) reportRejections(changes []Change, rejections []Rejection) (rest []Change) {
-	var last int64
-	for _, r := range rejections {
-		if r.Record <= last || r.Record > int64(len(changes)) {
-			continue // no node says that
-		}
-		last = r.Record
+// giveUpOverdue reports the changes that must not be sent any more, and returns until when the others may be.
+func (s *batchSender) giveUpOverdue(ctx context.Context, d *delivery) (sendBy time.Time) {
+	if err := ctx.Err(); err != nil {
+		s.fail(d.entries, append(d.lastRound, fmt.Errorf("%w: %w", errWriterClosed, err))...)
+		d.entries = nil
+	}
+	patience := s.writer.options.RetryFor
+	if d.rounds == 0 {
+		patience = max(patience, firstAttemptWait)
+	}
+	// A probe may precede an attempt. Without a margin, the oldest change of a steady stream would be overdue after each.
+	margin := min(patience/10, time.Second)
+	now := time.Now()
+	overdue, oldest := d.takeOlderThan(patience - margin)
+	s.fail(overdue, append(d.lastRound, errOverdue)...)
+	return now.Add(patience - oldest)
+}
+
+// waits waits a little and reports true, if the batch must pause, or if an earlier attempt could still undo it.
+func (s *batchSender) waits(ctx context.Context, d *delivery) bool {
+	reason, left := errLateWrite, s.client.late.left(d.effects())
+	if paused := time.Until(d.pausedUntil); paused > left {
+		reason, left = d.lastRound[len(d.lastRound)-1], paused
+	}
+	if left <= 0 {
+		return false
+	}
+	if s.client.options.Waiting != nil && time.Now().After(s.toldUntil) {
+		s.toldUntil = time.Now().Add(left)
+		s.client.options.Waiting(reason, left)
+	}
+	select {
+	case <-ctx.Done():
+	case <-time.After(min(left, pauseTick)):
+	}
+	return true
+}
+
+// post sends the batch until a round fails, and settles the changes that a node has answered.
+func (s *batchSender) post(ctx context.Context, d *delivery, sendBy time.Time) {
+	lines := d.lines()
+	requests := stream{client: s.client, sendBy: sendBy, allRejections: true, effects: d.effects(), bytesMax: d.bytesMax}
+	err := requests.send(ctx, lines)
+
+	for _, r := range requests.total.Rejections {
 		problem := &Problem{Status: http.StatusBadRequest, Code: r.Code, Detail: r.Reason}
-		s.options.Failed(changes[last-1], notSent("write a change", problem))
+		s.writer.options.Failed(d.entries[r.Record-1].Change, notSent("write a change", problem))
 	}
-	return changes[last:]
+	for i := requests.sent; i < requests.doubtful; i++ {
+		d.entries[i].unknown = true
+	}
+	s.writer.release(d.entries[:requests.sent], requests.total.Version)
+	d.entries = d.entries[requests.sent:]
+	if requests.sent > 0 {
+		*d = delivery{batch: d.batch}
+	}
+	d.bytesMax = requests.bytesMax
+
+	var failed *failure
+	if !errors.As(err, &failed) {
+		return
+	}
+	if problem := problemIn(failed); problem != nil && problem.cutShort && min(len(lines), d.bytesMax) > chunkBytesMax {
+		d.bytesMax = chunkBytesMax // to learn which changes are refused, and why
+		return
+	}
+	s.noteFailure(d, failed)
 }
 
-func (s *batchSender) failAll(changes []Change, err error) {
-	for _, c := range changes {
-		s.options.Failed(c, err)
+// noteFailure decides what follows a round that has failed: another, or reports.
+func (s *batchSender) noteFailure(d *delivery, failed *failure) {
+	if !failed.mayPass {
+		s.fail(d.entries, failed.lastRound...)
+		d.entries = nil
+		return
 	}
+	attempts := slices.DeleteFunc(failed.lastRound, func(err error) bool { return errors.Is(err, errOverdue) })
+	if len(attempts) == 0 {
+		return
+	}
+	if i := slices.IndexFunc(attempts, lacksRoom); i >= 0 {
+		d.refusal = attempts[i]
+	}
+	d.lastRound = slices.Clip(attempts)
+	d.pausedUntil = time.Now().Add(min(pause(d.rounds, attempts), batchPauseMax, s.client.options.RetryWaitMax))
+	d.rounds++
+}
+
+// lacksRoom reports whether a node has refused a request because of memory or disks, which refuse removals last.
+func lacksRoom(err error) bool {
+	problem := problemIn(err)
+	return problem != nil && (problem.Code == "memory-full" || problem.Code == "disk-full")
+}
+
+// fail reports changes that the caller takes out of their batch.
+func (s *batchSender) fail(entries []entry, causes ...error) {
+	if len(entries) == 0 {
+		return
+	}
+	notApplied := &failure{doing: "write a change", outcome: ErrNotApplied, lastRound: causes}
+	unknown := &failure{doing: "write a change", outcome: ErrUnknown, lastRound: causes}
+	for _, e := range entries {
+		if e.unknown {
+			s.writer.options.Failed(e.Change, unknown)
+		} else {
+			s.writer.options.Failed(e.Change, notApplied)
+		}
+	}
+	s.writer.release(entries, nil)
 }

@@ -135,7 +135,7 @@ func (m *importer) readsLive() bool {
 
 func dialImporter(o Options) (m *importer, err error) {
 	m = &importer{o: o, output: &output{to: o.Out}, began: time.Now(), written: map[string]bool{}}
-	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, ExactExpiries: true})
+	m.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: importRetriesMax, Waiting: m.waits, ExactExpiries: true, AllRejections: true})
 	return m, err
 }
 

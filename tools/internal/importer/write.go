@@ -10,8 +10,7 @@ import (
 	"headcount/internal/wait"
 )
 
-// post writes entries, to the draft if there is one. Its result has all rejections. A reply names at most 100, so entries
-// with more are posted again in halves, which changes nothing else. Several goroutines may call it.
+// post writes entries, to the draft if there is one. Its result has all rejections. Several goroutines may call it.
 func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
 	for !m.o.FullSpeed && m.pace.isAhead() && ctx.Err() == nil {
 		m.waits(errAhead, 0)
@@ -35,22 +34,6 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
 		return result, errNoRoomForDraft
 	}
-	if result.Rejected <= int64(len(result.Rejections)) || len(entries) == 1 {
-		return result, nil
-	}
-	result.Rejections = nil
-	before := int64(0)
-	for half := range slices.Chunk(entries, (len(entries)+1)/2) {
-		again, err := m.post(ctx, half)
-		if err != nil {
-			return result, err
-		}
-		for _, r := range again.Rejections {
-			r.Record += before
-			result.Rejections = append(result.Rejections, r)
-		}
-		before += int64(len(half))
-	}
 	return result, nil
 }
 
@@ -66,9 +49,6 @@ func (m *importer) count(b *batch) error {
 	m.total.Suppressed += b.result.Suppressed
 	m.total.Superseded += b.result.Superseded
 	for _, r := range b.result.Rejections {
-		if r.Record < 1 || r.Record > int64(len(b.entries)) {
-			return fmt.Errorf("the cluster rejects record %d of %d", r.Record, len(b.entries))
-		}
 		e := b.entries[r.Record-1]
 		m.rejected(e, codeOf(r))
 		if err := m.refuse(e, reasonFor(e, r)); err != nil {
