@@ -1,7 +1,12 @@
-// A Headcount client that needs only the fetch of Node.js 18 or later. docs/CLIENTS.md explains its retries and its Writer.
+// A Headcount client that needs only Node.js 18 or later. docs/CLIENTS.md explains its retries and its Writer.
+// The client and the writer come first, and HTTP last. All times are in seconds.
+
+import net from "node:net";
+import tls from "node:tls";
+
+// The client
 
 const RETRIED = [408, 429, 500, 502, 503, 504];
-const UNTRUSTED = /CERT|UNABLE_TO_VERIFY_LEAF_SIGNATURE|INVALID_CA|INVALID_PURPOSE/; // codes of a failed TLS handshake
 
 /** @typedef {{ID: string, segment: string, expiresIn?: string, remove?: boolean, order?: number | string}} Change */
 
@@ -21,97 +26,22 @@ export class HeadcountError extends Error {
   }
 }
 
-/** What came of sending a request to one node. */
-class Attempt {
-  status = 0; // 0: there was no reply
-  fields = new Headers();
-  /** @type {any} */
-  reply; // the document of a node
-  unknown = false;
-  untrusted = false; // the node's certificate; waiting does not help
-
-  /** @param {string} detail */
-  constructor(detail) {
-    this.detail = detail;
-  }
-
-  get succeeded() {
-    return this.status >= 200 && this.status < 300;
-  }
-
-  get mayPass() {
-    return this.status === 0 || RETRIED.includes(this.status);
-  }
-
-  /**
-   * Returns how many seconds to wait after the attempt with this number, counted from 0.
-   * @param {number} number
-   */
-  pause(number) {
-    if (this.untrusted) return 0;
-    const backoff = (0.5 + Math.random() / 2) * Math.min(0.1 * 2 ** number, 5);
-    return backoff + (Number(this.fields.get("Retry-After")) || 0);
-  }
-
-  /** @param {boolean} unknown */
-  error(unknown) {
-    return new HeadcountError(this.detail, unknown, this.reply?.code);
-  }
-}
-
-/** Returns a time in seconds that only ever goes forward. */
-const now = () => performance.now() / 1000;
-
-/**
- * Sends a request once. After a failure that may pass, the client turns to the next node.
- * @param {Headcount} client
- * @param {string} path
- * @param {string | undefined} body
- * @param {Record<string, string>} headers
- * @param {number} timeout in seconds
- */
-async function attemptOnce(client, path, body, headers, timeout) {
-  const { node, urls, token } = client;
-  const attempt = new Attempt("");
-  try {
-    const response = await fetch(urls[node] + path, {
-      method: body ? "POST" : "GET",
-      headers: token ? { ...headers, Authorization: `Bearer ${token}` } : headers,
-      body,
-      signal: AbortSignal.timeout(Math.ceil(1000 * timeout)),
-    });
-    const { status, headers: fields } = response;
-    const text = await response.text();
-    const own = fields.get("Content-Type")?.startsWith("application/problem+json");
-    if (own || response.ok) attempt.reply = JSON.parse(text);
-    attempt.status = status;
-    attempt.fields = fields;
-    attempt.detail = `${urls[node]}: ${status} ${text}`;
-    // Only Headcount's own 503 says that nothing was applied. A proxy may have forwarded the request.
-    attempt.unknown = status === 408 || (status >= 500 && !(status === 503 && own));
-  } catch (error) {
-    const { cause } = /** @type {{cause?: {code?: string}}} */ (error);
-    attempt.detail = `${urls[node]}: ${cause ?? error}`;
-    attempt.untrusted = UNTRUSTED.test(cause?.code ?? "");
-    attempt.unknown = !attempt.untrusted && cause?.code !== "ECONNREFUSED";
-  }
-  if (attempt.mayPass) client.node = (node + 1) % urls.length;
-  return attempt;
-}
-
 /** Asks the nodes of one cluster. */
 export class Headcount {
   /**
    * @param {string[]} urls
-   * @param {{token?: string, attempts?: number, timeout?: number}} options `timeout` is in seconds, for each
-   *   attempt. Keep it above the cluster's write.timeout.
+   * @param {{token?: string, attempts?: number, timeout?: number, exactExpiries?: boolean}} options `timeout` is for each
+   *   attempt. Keep it above the cluster's write.timeout. With `exactExpiries`, the nodes do not round the expiries of this
+   *   client's writes to write.expiry_step.
    */
-  constructor(urls, { token = "", attempts = 8, timeout = 10 } = {}) {
-    this.urls = urls;
-    this.token = token;
+  constructor(urls, { token = "", attempts = 8, timeout = 10, exactExpiries = false } = {}) {
+    token = token?.trim() ?? "";
+    if (!Array.isArray(urls) || urls.length === 0) throw new TypeError('give an array of URLs, such as ["http://127.0.0.1:8000"]');
+    if (/[^ -~]/.test(token)) throw new TypeError("the token has a line break or another character that no token has");
+    const fields = (token ? `Authorization: Bearer ${token}\r\n` : "") + (exactExpiries ? "Headcount-Exact: true\r\n" : "");
     this.attempts = attempts;
-    this.timeout = timeout;
-    this.node = 0; // stays with a node for as long as it works
+    /** @internal */
+    this.nodes = new Nodes(urls, fields, timeout);
   }
 
   /**
@@ -143,6 +73,17 @@ export class Headcount {
   }
 
   /**
+   * Ends all memberships of a user, and returns the version of the write.
+   * @param {string} user
+   * @param {{suppress?: string}} options With `suppress`, which is a duration or "never", the cluster ignores new memberships
+   *   of the user for that long.
+   */
+  async erase(user, { suppress } = {}) {
+    const query = suppress === undefined ? "" : `?suppress=${encodeURIComponent(suppress)}`;
+    return (await this.#call("DELETE", `/users${query}`, { body: { IDs: [user] }, repeatable: false })).version;
+  }
+
+  /**
    * Counts a segment. With the version of a write, the count includes that write.
    * @param {string} segment
    * @returns {Promise<number>}
@@ -165,108 +106,225 @@ export class Headcount {
    * @returns {Promise<Map<string, number>>}
    */
   async lookup(user, { minVersion, within } = {}) {
-    const { reply } = await this.request("/users/lookup", { body: { IDs: [user] }, repeatable: true, minVersion, within });
+    const { reply } = await this.#call("POST", "/users/lookup", { body: { IDs: [user] }, repeatable: true, minVersion, within });
     /** @type {{title: string, expiredSegment: number}[]} */
     const segments = reply.users[0].segments;
     return new Map(segments.map(({ title, expiredSegment }) => [title, expiredSegment]));
   }
 
+  /** @typedef {{body?: object, repeatable: boolean, minVersion?: string, within?: number}} RequestOptions */
+
   /**
    * Sends a GET, or a POST if there is a body.
    * @param {string} path
-   * @param {{body?: object, repeatable: boolean, minVersion?: string, within?: number}} options
+   * @param {RequestOptions} options
+   */
+  async request(path, options) {
+    return this.#call(options.body === undefined ? "GET" : "POST", path.replace(/[^!-~]+|["<>]/g, encodeURI), options);
+  }
+
+  /** Closes the idle connections to the client's URLs. The client can still be used. */
+  close() {
+    this.nodes.close();
+  }
+
+  /**
+   * @param {string} method
+   * @param {string} path
+   * @param {RequestOptions} options
    * @returns {Promise<{reply: any, version: string}>}
    */
-  async request(path, { body, repeatable, minVersion, within = Infinity }) {
-    /** @type {Record<string, string>} */
-    const headers = { "Content-Type": "application/json" };
-    if (minVersion) headers["Headcount-Min-Version"] = minVersion;
-    const text = JSON.stringify(body);
+  async #call(method, path, { body, repeatable, minVersion, within = Infinity }) {
+    let fields = "Content-Type: application/json\r\n";
+    if (minVersion) fields += `Headcount-Min-Version: ${encodeURI(minVersion)}\r\n`;
+    const request = { method, path, fields, body: JSON.stringify(body) ?? "" };
+    if (!(within > 0)) throw new HeadcountError("no time was left for a request", false);
     const deadline = now() + within;
-    const untrusted = new Set();
-    let [attempt, unknown, pause] = [new Attempt("no time was left for a request"), false, 0];
-    for (let number = 0; number < this.attempts; number++) {
-      const left = deadline - now() - pause;
-      if (left <= 0) break;
-      if (pause) await new Promise((wake) => setTimeout(wake, 1000 * pause));
-      const node = this.node;
-      attempt = await attemptOnce(this, path, text, headers, Math.min(this.timeout, left));
-      if (attempt.succeeded) return { reply: attempt.reply, version: attempt.fields.get("Headcount-Version") ?? "" };
-      unknown ||= attempt.unknown;
-      if (attempt.untrusted) untrusted.add(node);
-      if (!attempt.mayPass || (unknown && !repeatable) || untrusted.size === this.urls.length) break;
-      pause = attempt.pause(number);
+    /** @type {Attempt[]} */
+    const failures = [];
+    for (;;) {
+      const attempt = await this.nodes.attempt(request, deadline - now());
+      if (attempt.succeeded) return { reply: attempt.reply, version: attempt.fields.get("headcount-version") ?? "" };
+      failures.push(attempt);
+      const unknown = failures.some((failure) => failure.unknown);
+      const pause = attempt.pause(failures.length);
+      const isSafe = repeatable || !unknown;
+      if (!isSafe || !this.nodes.mayPass(failures) || failures.length >= this.attempts || now() + pause >= deadline) {
+        throw new HeadcountError(attempt.detail, unknown, attempt.code);
+      }
+      await sleep(pause);
     }
-    throw attempt.error(unknown);
   }
 }
 
-const NAME_LENGTH_MAX = 128;
-const BATCH_RECORDS_MAX = 10_000;
-const BATCH_LENGTH_MAX = 1_000_000; // nginx takes 1 MiB by default
-const LATE_SECONDS_DEFAULT = 25; // for which an attempt that was given up may still take effect
-const PAUSE_SECONDS_MAX = 5; // one node may ask for more, while another is back sooner
+/** The nodes of a client, which it asks in turn. */
+class Nodes {
+  #turn = 0; // the index of the node to ask, which stays for as long as that node works
+  #all;
+  #fields;
+  #timeout;
 
-/** The records that a Writer sends in one request, each as a line of JSON. */
-class Batch {
-  begun = now();
-  /** @type {string[]} */
-  lines = [];
-  length = 0; // of all lines
-  /** @type {Set<boolean>} true if it has removals, false if it has additions */
-  removals = new Set();
-  /** @type {Map<string, string>} the last line of each membership, until it is sealed */
-  latest = new Map();
-  due = false; // it has waited for the writer's interval
-  /** @type {ReturnType<typeof setTimeout> | undefined} makes it due */
-  timer;
+  /**
+   * @param {string[]} urls
+   * @param {string} fields lines of the head of every request
+   * @param {number} timeout of an attempt
+   */
+  constructor(urls, fields, timeout) {
+    this.#all = urls.map((url) => new Endpoint(url));
+    this.#fields = fields;
+    this.#timeout = timeout;
+    this.count = urls.length;
+  }
 
-  /** @param {boolean} ordered */
-  constructor(ordered) {
-    this.ordered = ordered;
+  /**
+   * Sends a request once. After a failure that may pass, the next node has its turn.
+   * @param {HttpRequest} request
+   * @param {number} left the time until the caller's deadline
+   * @param {AbortSignal} [signal]
+   */
+  async attempt(request, left, signal) {
+    const turn = this.#turn;
+    const attempt = new Attempt(this.#all[turn]);
+    const connection = attempt.node.connect();
+    const giveUp = () => connection.abort(new Error("timed out"));
+    const timer = after(Math.min(this.#timeout, left), giveUp); // it also keeps the process alive
+    signal?.addEventListener("abort", giveUp);
+    try {
+      if (connection.opening) await connection.opening;
+      attempt.unknown = true;
+      attempt.read(await connection.exchange(attempt.node.format(request, this.#fields)));
+    } catch (error) {
+      attempt.detail = `${attempt.node.url}: ${describe(error)}`;
+      attempt.untrusted = connection.isUntrusted;
+    } finally {
+      clearTimeout(timer);
+      signal?.removeEventListener("abort", giveUp);
+    }
+    if (attempt.mayPass) this.#turn = (turn + 1) % this.count;
+    return attempt;
+  }
+
+  /**
+   * Says whether another attempt may succeed. If no node is trusted, the fault lies with the client's authorities.
+   * @param {Attempt[]} failures
+   */
+  mayPass(failures) {
+    const untrusted = new Set(failures.filter((failure) => failure.untrusted).map((failure) => failure.node));
+    return failures[failures.length - 1].mayPass && untrusted.size < this.count;
+  }
+
+  close() {
+    for (const node of this.#all) node.close();
+  }
+}
+
+/** What came of sending a request to one node. */
+class Attempt {
+  status = 0; // 0: there was no reply
+  /** @type {Map<string, string>} */
+  fields = new Map();
+  /** @type {any} the document of a node */
+  reply;
+  detail = ""; // of a failure
+  code = "";
+  unknown = false;
+  untrusted = false; // the node's certificate; waiting does not help
+
+  /** @param {Endpoint} node */
+  constructor(node) {
+    this.node = node;
+  }
+
+  /** @param {HttpResponse} response */
+  read({ status, fields, body }) {
+    const isProblem = fields.get("content-type")?.startsWith("application/problem+json");
+    if (isProblem || status === 200 || status === 201) this.reply = JSON.parse(body);
+    this.status = status;
+    this.fields = fields;
+    // Only Headcount's own 503 says that nothing was applied. A proxy may have forwarded the request.
+    this.unknown = status === 408 || (status >= 500 && !(status === 503 && isProblem));
+    if (!this.succeeded) {
+      this.detail = `${this.node.url}: ${status} ${body}`;
+      this.code = this.reply?.code ?? "";
+    }
+  }
+
+  get succeeded() {
+    return this.status === 200 || this.status === 201;
+  }
+
+  get mayPass() {
+    return this.status === 0 || RETRIED.includes(this.status);
+  }
+
+  /**
+   * Returns how long to wait after this attempt, which is the last of so many failures.
+   * @param {number} failures
+   */
+  pause(failures) {
+    const backoff = (0.5 + Math.random() / 2) * Math.min(0.05 * 2 ** failures, 5);
+    return backoff + (Number(this.fields.get("retry-after")) || 0);
   }
 }
 
 /**
+ * Returns the text of an error, or of its parts: Node.js gives one for each address of a name.
+ * @param {unknown} error
+ */
+const describe = (error) => String(error instanceof AggregateError ? error.errors : error);
+
+// The writer
+
+const NAME_LENGTH_MAX = 128;
+const BATCH_RECORDS_MAX = 10_000;
+const BATCH_LENGTH_MAX = 1_000_000; // nginx takes 1 MiB by default
+const CHUNK_RECORDS_MAX = 500; // a node takes or refuses so many as a whole
+const LATE_SECONDS_DEFAULT = 25; // for which an attempt that was given up may still take effect
+const PAUSE_SECONDS_MAX = 5; // one node may ask for more, while another is back sooner
+const FIRST_ATTEMPT_SECONDS = 1; // for which a record may wait for its first attempt, however short retryFor is
+const TICK_SECONDS = 0.1; // how often a writer that pauses looks for new removals, and for records to give up
+const NO_ROOM = ["memory-full", "disk-full"]; // the codes that refuse additions while removals go on
+const APPLIED = ["created", "renewed", "unchanged", "expired", "deleted", "absent"]; // the counts of a bulk reply
+
+/**
+ * A record that a writer holds.
+ * @typedef {object} Entry
+ * @property {string} line
+ * @property {string} user
+ * @property {string} segment
+ * @property {boolean} isRemoval
+ * @property {number} taken when it was taken, or last repeated
+ * @property {boolean} unknown it may have been applied
+ */
+
+/**
  * Collects additions and removals, and sends them in the background.
  *
- * It has one request under way at a time, so records take effect in the order in which it took them. A record that
- * repeats the last one of its membership within a batch is left out.
+ * It has one request under way at a time, so the records of a membership take effect in the order in which it took them. A
+ * record that repeats the last one of its membership within a batch is left out.
  */
 export class Writer {
-  #failed;
-  #interval;
   #recordsMax;
   #dropWhenFull;
+  #backlog;
   #sender;
-
-  /** @type {Batch | undefined} takes further records */
-  #open;
-  /** @type {Batch[]} wait to be sent */
-  #sealed = [];
-  #held = 0; // records in all batches, also in the one that is being sent
-  #begun = 0; // batches, ever
-  #settled = 0; // batches whose records are all committed or reported
-  #sending = false;
   #closed = false;
-  /** @type {(() => void)[]} are called when the next batch is settled */
-  #waiting = [];
 
   /**
    * @param {Headcount} client
    * @param {(record: Change, error: HeadcountError) => void} failed is called once for each record that is rejected,
    *   dropped, not applied, or of unknown outcome. It must not use the writer.
-   * @param {{interval?: number, recordsMax?: number, dropWhenFull?: boolean, retryFor?: number}} options Times are in seconds.
+   * @param {{interval?: number, recordsMax?: number, dropWhenFull?: boolean, retryFor?: number}} options
    */
   constructor(client, failed, { interval = 0.1, recordsMax = 100_000, dropWhenFull = false, retryFor = 120 } = {}) {
     if (typeof failed !== "function" || !(interval >= 0 && recordsMax >= 1 && retryFor >= 0)) {
       throw new TypeError("give a function as failed, a recordsMax of 1 or more, and no negative times");
     }
-    this.#failed = failed;
-    this.#interval = interval;
     this.#recordsMax = recordsMax;
     this.#dropWhenFull = dropWhenFull;
-    this.#sender = new Sender(client, (record, error) => this.#report(record, error), retryFor);
+    const batchMax = Math.min(BATCH_RECORDS_MAX, recordsMax / 2); // one batch can fill while another is sent
+    this.#backlog = new Backlog(failed, interval, batchMax, () => this.#sender.run());
+    this.#sender = new Sender(client.nodes, this.#backlog, retryFor);
   }
 
   /**
@@ -293,111 +351,271 @@ export class Writer {
 
   /** Waits until each record taken so far is committed or reported, and returns their version. */
   async flush() {
-    this.#seal();
-    const last = this.#begun;
-    while (this.#settled < last) await this.#nextSettled();
-    return [...this.#sender.reached].map(([shard, index]) => `${shard}:${index}`).join(",");
+    await this.#backlog.flush();
+    return this.#sender.version;
   }
 
   /**
-   * Flushes, and drops all later records. After `timeout` seconds, it lets the present attempt end, and reports the
-   * records that are left.
-   * @param {number} [timeout]
+   * Flushes, and drops all later records. After `timeout` seconds, it ends the present attempt, and reports the records that
+   * are left.
    */
-  async close(timeout) {
+  async close(timeout = Infinity) {
     this.#closed = true;
-    const timer = timeout === undefined ? undefined : setTimeout(() => this.#sender.abort(), 1000 * timeout);
+    const timer = after(timeout, () => this.#sender.abort());
     await this.flush();
     clearTimeout(timer);
   }
 
   /** @param {Change} record */
   async #write(record) {
-    const before = this.#held;
+    const held = this.#backlog.held;
+    const kind = record.remove ? 1 : 0;
+    const before = held[kind];
     try {
       this.#take(record);
     } catch (error) {
-      this.#report(record, error instanceof HeadcountError ? error : new HeadcountError(String(error), false));
+      this.#backlog.report(record, error instanceof HeadcountError ? error : new HeadcountError(String(error), false));
     }
-    if (this.#held === before) return; // it has failed or was folded, and needs no room
-    while (this.#held > this.#recordsMax) await this.#nextSettled();
+    if (held[kind] === before) return; // it has failed or was folded, and needs no room
+    while (held[kind] > this.#recordsMax) await this.#backlog.nextRelease();
   }
 
   /**
-   * Puts a record into the open batch, or throws why it cannot.
+   * Puts a record into the backlog, or throws why it cannot.
    * @param {Change} record
    */
   #take(record) {
     if (this.#closed) throw new HeadcountError("dropped, because the writer is closed", false, "dropped");
-    if (Object.values(record).some((value) => typeof value === "string" && value.length > NAME_LENGTH_MAX)) {
+    const line = JSON.stringify(record);
+    if (line.length > NAME_LENGTH_MAX && Object.values(record).some((value) => String(value).length > NAME_LENGTH_MAX)) {
       throw new HeadcountError("a value of the record is longer than 128 characters", false);
     }
-    const line = JSON.stringify(record);
-    const membership = `${record.ID}\n${record.segment}`; // no valid name has a line break
-    if (this.#open?.latest.get(membership) === line) return;
-    if (this.#held >= (this.#dropWhenFull ? 1 : 2) * this.#recordsMax) {
+    const entry = { line, user: record.ID, segment: record.segment, isRemoval: record.remove === true, taken: now(), unknown: false };
+    if (this.#backlog.fold(entry)) return;
+    if (this.#backlog.held[Number(entry.isRemoval)] >= (this.#dropWhenFull ? 1 : 2) * this.#recordsMax) {
       throw new HeadcountError("dropped, because the writer is full", false, "dropped");
     }
-    const ordered = record.order !== undefined;
-    if (this.#open && (this.#open.ordered !== ordered || this.#open.length + line.length >= BATCH_LENGTH_MAX)) this.#seal();
-    const batch = (this.#open ??= this.#beginBatch(ordered));
-    batch.lines.push(line);
-    batch.length += line.length + 1;
-    batch.removals.add(record.remove === true);
-    batch.latest.set(membership, line);
-    this.#held++;
-    // At half of the bound, so that one batch can fill while another is sent.
-    if (batch.lines.length >= Math.min(BATCH_RECORDS_MAX, this.#recordsMax / 2)) this.#seal();
+    this.#backlog.put(entry, record.order !== undefined);
+  }
+}
+
+/** Has at most one record of each membership. */
+class Memberships {
+  /** @type {Map<string, Map<string, Entry>>} */
+  #bySegment = new Map();
+
+  /** @param {Entry} like */
+  get(like) {
+    return this.#bySegment.get(like.segment)?.get(like.user);
   }
 
-  /** @param {boolean} ordered */
-  #beginBatch(ordered) {
-    const batch = new Batch(ordered);
-    batch.timer = setTimeout(() => {
-      batch.due = true;
-      this.#send();
-    }, 1000 * this.#interval);
-    this.#begun++;
-    return batch;
+  /** @param {Entry} entry */
+  set(entry) {
+    const byUser = this.#bySegment.get(entry.segment);
+    if (byUser) byUser.set(entry.user, entry);
+    else this.#bySegment.set(entry.segment, new Map([[entry.user, entry]]));
+  }
+}
+
+/** Records that can go into one request. They leave it when they are settled, which is committed or reported. */
+class Batch {
+  /** @type {Entry[]} */
+  entries = [];
+  length = 0; // of all lines, while it is open
+  /** @type {(() => void)[]} the flushes that are done with it */
+  flushes = [];
+  recordsPerRequest = BATCH_RECORDS_MAX;
+  /** @type {Attempt[]} since the last success */
+  failures = [];
+  pausedUntil = -Infinity;
+
+  /**
+   * @param {boolean} isOrdered
+   * @param {number} due when it has waited long enough for further records
+   */
+  constructor(isOrdered, due) {
+    this.isOrdered = isOrdered;
+    this.due = due;
+  }
+
+  /** @param {boolean} isRemoval */
+  has(isRemoval) {
+    return this.entries.some((entry) => entry.isRemoval === isRemoval);
+  }
+
+  /** @param {Entry[]} entries */
+  discard(entries) {
+    const gone = new Set(entries);
+    this.entries = this.entries.filter((entry) => !gone.has(entry));
+  }
+}
+
+/** @type {Set<Backlog>} those that have records */
+const backlogs = new Set();
+
+// A process stays alive while a writer has records, except after process.exit or an exception. A worker of cluster calls
+// process.exit when its primary ends.
+process.on("exit", () => {
+  for (const backlog of backlogs) backlog.abandon();
+});
+
+/** The records that a Writer holds, in batches. */
+class Backlog {
+  held = [0, 0]; // the additions and the removals
+  /** @type {Batch[]} the first is being sent */
+  sealed = [];
+  /** @type {Entry[]} those of the request that is under way */
+  underWay = [];
+
+  /** @type {Batch | undefined} takes further records */
+  #open;
+  /** The last record of each membership in the open batch. */
+  #latest = new Memberships();
+  /** @type {ReturnType<typeof setTimeout> | undefined} runs until the open batch is due */
+  #timer;
+  /** @type {(() => void)[]} wait for room */
+  #waiting = [];
+  #failed;
+  #interval;
+  #batchMax;
+  #onDue;
+
+  /**
+   * @param {(record: Change, error: HeadcountError) => void} failed
+   * @param {number} interval
+   * @param {number} batchMax
+   * @param {() => void} onDue is called when there is a batch to send
+   */
+  constructor(failed, interval, batchMax, onDue) {
+    this.#failed = failed;
+    this.#interval = interval;
+    this.#batchMax = batchMax;
+    this.#onDue = onDue;
+  }
+
+  /**
+   * Says whether the last record of the same membership stands for this one too.
+   * @param {Entry} entry
+   */
+  fold(entry) {
+    const last = this.#latest.get(entry);
+    if (last?.line !== entry.line) return false;
+    last.taken = entry.taken;
+    return true;
+  }
+
+  /**
+   * @param {Entry} entry
+   * @param {boolean} isOrdered
+   */
+  put(entry, isOrdered) {
+    if (this.#open && (this.#open.isOrdered !== isOrdered || this.#open.length + entry.line.length >= BATCH_LENGTH_MAX)) this.#seal();
+    if (!this.#open) {
+      this.#open = new Batch(isOrdered, entry.taken + this.#interval);
+      this.#timer = after(this.#interval, () => {
+        this.#timer = undefined;
+        this.#onDue();
+      });
+      backlogs.add(this);
+    }
+    this.#open.entries.push(entry);
+    this.#open.length += entry.line.length + 1;
+    this.#latest.set(entry);
+    this.held[Number(entry.isRemoval)]++;
+    if (this.#open.entries.length >= this.#batchMax) this.#seal();
+  }
+
+  /** @returns {Promise<void>} */
+  flush() {
+    this.#seal();
+    const last = this.sealed.at(-1);
+    return new Promise((done) => (last ? last.flushes.push(done) : done()));
+  }
+
+  /** @returns {Promise<void>} */
+  nextRelease() {
+    return new Promise((wake) => this.#waiting.push(wake));
+  }
+
+  /** Returns the batch to send, if there is one. The open batch goes on growing for as long as an earlier one is sent. */
+  first() {
+    while (this.sealed[0]?.entries.length === 0) {
+      for (const done of this.sealed[0].flushes) done();
+      this.sealed.shift();
+    }
+    if (this.sealed.length === 0 && !this.#timer) this.#seal();
+    if (this.sealed.length === 0 && !this.#open) backlogs.delete(this);
+    return this.sealed.at(0);
   }
 
   #seal() {
     if (!this.#open) return;
-    clearTimeout(this.#open.timer);
-    this.#open.latest.clear();
-    this.#sealed.push(this.#open);
+    clearTimeout(this.#timer);
+    this.#latest = new Memberships();
+    this.#open.due = Math.min(this.#open.due, now());
+    this.sealed.push(this.#open);
     this.#open = undefined;
-    this.#send();
+    queueMicrotask(this.#onDue);
   }
 
-  /** Sends the batches that are ready, unless that is under way. The open batch goes on growing meanwhile. */
-  async #send() {
-    if (this.#sending) return;
-    this.#sending = true;
-    for (let batch = this.#next(); batch; batch = this.#next()) {
-      await this.#sender.send(batch);
-      this.#held -= batch.lines.length;
-      this.#settled++;
-      for (const wake of this.#waiting.splice(0)) wake();
+  /**
+   * Lets all removals overtake the additions, for which the cluster has no room. An addition that would then undo its
+   * removal is given up.
+   * @param {Attempt} refusal
+   */
+  putRemovalsFirst(refusal) {
+    if (this.#open?.has(true)) this.#seal();
+    const removed = new Memberships();
+    for (const batch of [...this.sealed].reverse()) {
+      /** @type {Entry[]} */
+      const overtaken = [];
+      for (const entry of [...batch.entries].reverse()) {
+        if (entry.isRemoval) removed.set(entry);
+        else if (removed.get(entry)) overtaken.push(entry);
+      }
+      this.fail(batch, overtaken.reverse(), refusal.detail, refusal.code);
+      if (batch.has(true)) {
+        const removals = new Batch(batch.isOrdered, batch.due);
+        removals.entries = batch.entries.filter((entry) => entry.isRemoval);
+        batch.discard(removals.entries);
+        this.sealed.unshift(removals);
+      }
     }
-    this.#sending = false;
   }
 
-  #next() {
-    if (this.#sealed.length === 0 && this.#open?.due) this.#seal();
-    return this.#sealed.shift();
+  /** Reports all records, because the process ends. */
+  abandon() {
+    doubt(this.underWay);
+    this.#seal();
+    for (const batch of this.sealed) this.fail(batch, batch.entries, "the process has exited before the cluster had taken the record");
   }
 
-  /** @returns {Promise<void>} */
-  #nextSettled() {
-    return new Promise((wake) => this.#waiting.push(wake));
+  /**
+   * @param {Batch} batch
+   * @param {Entry[]} entries
+   * @param {string} detail
+   */
+  fail(batch, entries, detail, code = "") {
+    if (entries.length === 0) return;
+    batch.discard(entries);
+    for (const entry of entries) this.report(JSON.parse(entry.line), new HeadcountError(detail, entry.unknown, code));
+    this.release(entries);
+  }
+
+  /**
+   * Makes the room of settled records available.
+   * @param {Entry[]} entries
+   */
+  release(entries) {
+    for (const entry of entries) this.held[Number(entry.isRemoval)]--;
+    for (const wake of this.#waiting.splice(0)) wake();
   }
 
   /**
    * @param {Change} record
    * @param {HeadcountError} error
    */
-  #report(record, error) {
+  report(record, error) {
     try {
       this.#failed(record, error);
     } catch (thrown) {
@@ -406,139 +624,432 @@ export class Writer {
   }
 }
 
-/** Sends the batches of a Writer, and reports the records that fail. */
+/** @param {Entry[]} entries may have been applied */
+function doubt(entries) {
+  for (const entry of entries) entry.unknown = true;
+}
+
+/** Sends the batches of a Writer, one after the other. */
 class Sender {
-  /** @type {Map<string, bigint>} the highest index of each shard */
-  reached = new Map();
-  #patientSince = -Infinity; // when the batch began, or the cluster last answered one, whichever is later
+  /** @type {Map<number, bigint>} the highest index of each shard */
+  #reached = new Map();
   #lateSeconds = LATE_SECONDS_DEFAULT;
-  /** @type {Map<string, {ordered: boolean, removal: boolean, at: number}>} the last attempt of unknown outcome, of each kind */
+  /** @type {Map<string, {isOrdered: boolean, isRemoval: boolean, at: number}>} the last attempt of unknown outcome, of each kind */
   #givenUp = new Map();
-  #aborted = false;
-  #endPause = () => {};
+  #closing = new AbortController();
+  #isRunning = false;
+  #nodes;
+  #backlog;
+  #retryFor;
 
   /**
-   * @param {Headcount} client
-   * @param {(record: Change, error: HeadcountError) => void} report
+   * @param {Nodes} nodes
+   * @param {Backlog} backlog
    * @param {number} retryFor
    */
-  constructor(client, report, retryFor) {
-    this.client = client;
-    this.report = report;
-    this.retryFor = retryFor;
+  constructor(nodes, backlog, retryFor) {
+    this.#nodes = nodes;
+    this.#backlog = backlog;
+    this.#retryFor = retryFor;
   }
 
-  /** Begins no further attempt. */
+  /** The version of the settled records. */
+  get version() {
+    return [...this.#reached].sort(([a], [b]) => a - b).map(([shard, index]) => `${shard}:${index}`).join(",");
+  }
+
+  /** Ends the present attempt, and begins no other. */
   abort() {
-    this.#aborted = true;
-    this.#endPause();
+    this.#closing.abort();
   }
 
-  /** @param {Batch} batch */
-  async send(batch) {
-    this.#patientSince = Math.max(this.#patientSince, batch.begun);
+  /** Sends the batches that are due, unless that is under way. */
+  async run() {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    for (let batch = this.#backlog.first(); batch; batch = this.#backlog.first()) await this.#advance(batch);
+    this.#isRunning = false;
+  }
+
+  /**
+   * Makes one attempt with the first batch, or waits a little.
+   * @param {Batch} batch
+   */
+  async #advance(batch) {
+    const refusal = batch.failures.findLast((failure) => NO_ROOM.includes(failure.code));
+    if (refusal && batch.has(false)) this.#backlog.putRemovalsFirst(refusal);
+    this.#giveUpOverdue(batch);
+    if (batch !== this.#backlog.first()) return;
+    const pause = Math.max(batch.pausedUntil, this.#endOfDoubt(batch)) - now();
+    await (pause > 0 ? sleep(Math.min(pause, TICK_SECONDS)) : this.#post(batch));
+  }
+
+  /**
+   * Reports the records that must not be sent any more.
+   * @param {Batch} batch
+   */
+  #giveUpOverdue(batch) {
+    const last = batch.failures.at(-1);
+    const cause = last ? `: ${last.detail}` : "";
+    if (this.#closing.signal.aborted) {
+      this.#backlog.fail(batch, batch.entries, `the writer was closed before the cluster had taken the record${cause}`, last?.code);
+    }
+    const oldest = now() - (last ? this.#retryFor : Math.max(this.#retryFor, FIRST_ATTEMPT_SECONDS));
+    if (batch.due < oldest) {
+      const overdue = batch.entries.filter((entry) => entry.taken < oldest);
+      this.#backlog.fail(batch, overdue, `the cluster has not taken the record within retryFor${cause}`, last?.code);
+    }
+  }
+
+  /**
+   * Returns the time until which an attempt that was given up can still undo a record of the batch.
+   * @param {Batch} batch
+   */
+  #endOfDoubt(batch) {
+    const opposite = [...this.#givenUp.values()].filter(
+      ({ isOrdered, isRemoval, at }) => at + this.#lateSeconds > now() && batch.has(!isRemoval) && !(isOrdered && batch.isOrdered),
+    );
+    return Math.max(...opposite.map(({ at }) => at)) + this.#lateSeconds;
+  }
+
+  /**
+   * Makes one attempt with the first records of the batch.
+   * @param {Batch} batch
+   */
+  async #post(batch) {
+    const entries = batch.entries.slice(0, batch.recordsPerRequest);
+    const path = batch.isOrdered ? "/users?order_by=order" : "/users";
+    const body = entries.map((entry) => entry.line).join("\n");
+    const request = { method: "POST", path, fields: "Content-Type: application/x-ndjson\r\n", body };
+    this.#backlog.underWay = entries;
     try {
-      await this.#post(batch, batch.lines, false);
+      const attempt = await this.#nodes.attempt(request, Infinity, this.#closing.signal);
+      this.#learn(attempt);
+      if (attempt.succeeded || attempt.reply?.rejected === entries.length) this.#noteReply(batch, entries, attempt.reply);
+      else this.#noteFailure(batch, entries, attempt);
     } catch (error) {
-      this.#reportAll(batch.lines, new HeadcountError(`the reply is not that of a node: ${error}`, true));
+      doubt(entries);
+      this.#backlog.fail(batch, batch.entries, `the reply is not that of a node: check the URLs (${error})`);
     }
+    this.#backlog.underWay = [];
   }
 
-  /**
-   * Sends some lines of a batch.
-   * @param {Batch} batch
-   * @param {string[]} lines
-   * @param {boolean} sentBefore they may have been applied already
-   * @returns {Promise<void>}
-   */
-  async #post(batch, lines, sentBefore) {
-    const { attempt, unknown } = await this.#retry(batch, lines);
-    const reply = attempt.reply ?? {};
-    if (attempt.status === 413 && lines.length > 1) {
-      return this.#postPieces(batch, lines, Math.ceil(lines.length / 2), sentBefore || unknown);
-    }
-    if (!attempt.succeeded && reply.rejected !== lines.length) {
-      const partly = ["created", "renewed", "unchanged", "expired", "deleted", "absent"].some((status) => reply[status]);
-      return this.#reportAll(lines, attempt.error(sentBefore || unknown || partly));
-    }
-    this.#patientSince = now();
-    for (const part of attempt.fields.get("Headcount-Version")?.split(",") ?? []) {
+  /** @param {Attempt} attempt */
+  #learn({ fields }) {
+    this.#lateSeconds = Number(fields.get("headcount-late-max")) || this.#lateSeconds;
+    for (const part of fields.get("headcount-version")?.split(",").filter(Boolean) ?? []) {
       const [shard, index] = part.split(":");
-      if (BigInt(index) > (this.reached.get(shard) ?? 0n)) this.reached.set(shard, BigInt(index));
-    }
-    /** @type {{record: number, reason: string, code?: string}[]} */
-    const rejections = reply.rejections;
-    for (const { record, reason, code } of rejections) this.#reportAll([lines[record - 1]], new HeadcountError(reason, false, code));
-    if (reply.rejected > rejections.length) {
-      // A reply names only the first, so the rest is sent again in pieces that small.
-      await this.#postPieces(batch, lines.slice(rejections[rejections.length - 1].record), rejections.length, true);
+      if (BigInt(index) > (this.#reached.get(Number(shard)) ?? 0n)) this.#reached.set(Number(shard), BigInt(index));
     }
   }
 
   /**
+   * Settles the records of a request that a node has read to its end.
    * @param {Batch} batch
-   * @param {string[]} lines
-   * @param {number} size
-   * @param {boolean} sentBefore
+   * @param {Entry[]} entries
+   * @param {{rejected: number, rejections: {record: number, reason: string, code: string}[]}} reply
    */
-  async #postPieces(batch, lines, size, sentBefore) {
-    for (let start = 0; start < lines.length; start += size) await this.#post(batch, lines.slice(start, start + size), sentBefore);
+  #noteReply(batch, entries, { rejected, rejections: named }) {
+    const unnamed = rejected - named.length;
+    const settled = unnamed ? named[named.length - 1].record : entries.length;
+    for (const { record, reason, code } of named) {
+      this.#backlog.report(JSON.parse(entries[record - 1].line), new HeadcountError(reason, false, code));
+    }
+    this.#backlog.release(batch.entries.splice(0, settled));
+    batch.failures = [];
+    if (unnamed) { // a reply names only the first rejections, so the rest is sent again in pieces with about that many
+      const rest = entries.slice(settled);
+      doubt(rest);
+      batch.recordsPerRequest = Math.max(Math.floor((rest.length * named.length) / unnamed), 1);
+    }
   }
 
   /**
-   * @param {string[]} lines
-   * @param {HeadcountError} error
-   */
-  #reportAll(lines, error) {
-    for (const line of lines) this.report(JSON.parse(line), error);
-  }
-
-  /**
-   * Returns the last attempt, and whether the outcome of any attempt is unknown.
+   * Decides what follows an attempt that has failed: smaller requests, another attempt, or reports.
    * @param {Batch} batch
-   * @param {string[]} lines
+   * @param {Entry[]} entries
+   * @param {Attempt} attempt
    */
-  async #retry(batch, lines) {
-    const { client } = this;
-    const [path, body] = [batch.ordered ? "/users?order_by=order" : "/users", lines.join("\n")];
-    const untrusted = new Set();
-    let [unknown, pause] = [false, 0];
-    for (let number = 0; ; number++) {
-      await this.#pause(Math.max(pause, this.#untilSettled(batch)));
-      if (this.#aborted) return { attempt: new Attempt("the writer was closed before the cluster had answered"), unknown };
-      const node = client.node;
-      const attempt = await attemptOnce(client, path, body, { "Content-Type": "application/x-ndjson" }, client.timeout);
-      this.#lateSeconds = Number(attempt.fields.get("Headcount-Late-Max")) || this.#lateSeconds;
-      if (attempt.unknown) {
-        unknown = true;
-        for (const removal of batch.removals) this.#givenUp.set(`${batch.ordered} ${removal}`, { ordered: batch.ordered, removal, at: now() });
+  #noteFailure(batch, entries, attempt) {
+    const isPartlyApplied = attempt.reply?.type === "urn:headcount:problem:partly-applied"; // and that attempt is over
+    if (attempt.unknown || APPLIED.some((count) => attempt.reply?.[count])) doubt(entries);
+    if (attempt.unknown && !isPartlyApplied) {
+      for (const isRemoval of [false, true].filter((kind) => batch.has(kind))) {
+        this.#givenUp.set(`${batch.isOrdered} ${isRemoval}`, { isOrdered: batch.isOrdered, isRemoval, at: now() });
       }
-      if (attempt.untrusted) untrusted.add(node);
-      const hasAskedAll = (number + 1) % client.urls.length === 0;
-      const isOver = hasAskedAll && now() > this.#patientSince + this.retryFor;
-      if (!attempt.mayPass || isOver || untrusted.size === client.urls.length) return { attempt, unknown };
-      pause = hasAskedAll ? Math.min(attempt.pause(number), PAUSE_SECONDS_MAX) : 0;
+    }
+
+    if (attempt.status === 413 && entries.length > 1) {
+      batch.recordsPerRequest = Math.ceil(entries.length / 2);
+    } else if (isPartlyApplied && entries.length > CHUNK_RECORDS_MAX) { // to learn which records are refused, and why
+      batch.recordsPerRequest = CHUNK_RECORDS_MAX;
+    } else {
+      batch.failures.push(attempt);
+      if (!this.#nodes.mayPass(batch.failures)) {
+        this.#backlog.fail(batch, entries, attempt.detail, attempt.code);
+      } else if (batch.failures.length % this.#nodes.count === 0) { // all nodes were asked
+        batch.pausedUntil = now() + Math.min(attempt.pause(batch.failures.length), PAUSE_SECONDS_MAX);
+      }
+    }
+  }
+}
+
+// Waiting
+
+const TIMER_MILLISECONDS_MAX = 2 ** 31 - 1; // setTimeout turns a longer delay into 1
+
+/** Returns a time that only ever goes forward. */
+const now = () => performance.now() / 1000;
+
+/**
+ * @param {number} seconds
+ * @param {() => void} action
+ */
+const after = (seconds, action) => setTimeout(action, Math.min(Math.max(Math.ceil(1000 * seconds), 0), TIMER_MILLISECONDS_MAX));
+
+/**
+ * @param {number} seconds
+ * @returns {Promise<void>}
+ */
+const sleep = (seconds) => new Promise((wake) => after(seconds, wake));
+
+// HTTP
+//
+// Neither fetch nor node:http is used: each alone takes at least twice the processor time of a Redis client's whole call.
+
+const IDLE_SECONDS_MAX = 30; // less than a node or a balancer keeps a connection open
+const IDLE_CONNECTIONS_MAX = 256; // for each node
+const HEAD_BYTES_MAX = 2 ** 16;
+
+/** @typedef {{method: string, path: string, fields: string, body: string}} HttpRequest `fields` has lines of the head */
+/** @typedef {{status: number, fields: Map<string, string>, body: string}} HttpResponse the fields' names are in lower case */
+
+/** @type {Map<string, Connection[]>} by origin; all clients share them, so one that is not closed leaves nothing behind */
+const idleConnections = new Map();
+
+/** One URL of a client. */
+class Endpoint {
+  #parts;
+  #prefix;
+  #idle;
+
+  /** @param {string} url */
+  constructor(url) {
+    this.url = String(url).trim().replace(/\/+$/, "");
+    const parts = /^https?:\/\//i.test(this.url) ? new URL(this.url) : undefined;
+    if (!parts || parts.username || parts.password || parts.search || parts.hash) {
+      throw new TypeError("a URL is not of the form http://127.0.0.1:8000: it needs http or https, and takes no user and no query");
+    }
+    this.#parts = parts;
+    this.#prefix = parts.pathname === "/" ? "" : parts.pathname;
+    this.#idle = idleConnections.get(parts.origin) ?? [];
+    idleConnections.set(parts.origin, this.#idle);
+  }
+
+  connect() {
+    return this.#idle.pop() ?? new Connection(this.#parts, this.#idle);
+  }
+
+  /**
+   * @param {HttpRequest} request
+   * @param {string} more further lines of the head
+   */
+  format({ method, path, fields, body }, more) {
+    const length = body ? `Content-Length: ${Buffer.byteLength(body)}\r\n` : "";
+    return `${method} ${this.#prefix}${path} HTTP/1.1\r\nHost: ${this.#parts.host}\r\n${more}${fields}${length}\r\n${body}`;
+  }
+
+  close() {
+    for (const connection of this.#idle.splice(0)) connection.close();
+  }
+}
+
+/** Sends requests of HTTP/1.1, one at a time, and reads their responses. It does not keep the process alive. */
+class Connection {
+  /** @type {Promise<void> | undefined} until it is open */
+  opening;
+
+  /** @type {((error: unknown) => void) | undefined} of the opening or the exchange that is under way */
+  #reject;
+  /** @type {((data: Buffer | null) => void) | undefined} during an exchange; null is the end */
+  #receive;
+  #tcp;
+  #stream;
+  #idle;
+
+  /**
+   * @param {URL} url
+   * @param {Connection[]} idle where it waits for the next request
+   */
+  constructor(url, idle) {
+    const host = url.hostname.replace(/^\[|\]$/g, "");
+    const isSecure = url.protocol === "https:";
+    this.#idle = idle;
+    this.#tcp = net.connect({ host, port: Number(url.port) || (isSecure ? 443 : 80), noDelay: true }).unref();
+    this.#stream = isSecure ? tls.connect({ socket: this.#tcp, host, servername: net.isIP(host) ? undefined : host }) : this.#tcp;
+    this.opening = new Promise((resolve, reject) => {
+      this.#reject = reject;
+      this.#stream.once(isSecure ? "secureConnect" : "connect", () => {
+        this.opening = undefined;
+        resolve();
+      });
+    });
+    this.#stream.on("data", (data) => (this.#receive ? this.#receive(data) : this.close()));
+    this.#stream.on("end", () => (this.#receive ? this.#receive(null) : this.close()));
+    this.#stream.on("error", (error) => this.close(error));
+    this.#stream.on("close", () => this.close());
+    this.#stream.setTimeout(1000 * IDLE_SECONDS_MAX, () => this.#reject || this.close());
+  }
+
+  get isUntrusted() {
+    return this.#stream instanceof tls.TLSSocket && !this.#stream.authorized && Boolean(this.#stream.authorizationError);
+  }
+
+  /**
+   * @param {string} message
+   * @returns {Promise<HttpResponse>}
+   */
+  exchange(message) {
+    return new Promise((resolve, reject) => {
+      const reader = new ResponseReader();
+      const reading = reader.read();
+      reading.next();
+      this.#reject = reject;
+      this.#receive = (data) => {
+        try {
+          const step = reading.next(data);
+          if (!step.done) return;
+          resolve(step.value);
+          this.#release(reader.isReusable);
+        } catch (error) {
+          this.abort(error);
+        }
+      };
+      this.#stream.write(message, (error) => error && reject(error));
+    });
+  }
+
+  /** @param {boolean} isReusable */
+  #release(isReusable) {
+    this.#reject = undefined;
+    this.#receive = undefined;
+    if (isReusable && this.#stream.writableLength === 0 && this.#idle.length < IDLE_CONNECTIONS_MAX) this.#idle.push(this);
+    else this.close();
+  }
+
+  /** @param {unknown} error */
+  close(error = new Error("the connection has ended without a whole reply")) {
+    this.#reject?.(error);
+    this.#receive = undefined;
+    if (this.#idle.includes(this)) this.#idle.splice(this.#idle.indexOf(this), 1);
+    this.#stream.destroy();
+  }
+
+  /**
+   * Closes, and discards what is not sent yet. The kernel would go on sending that for minutes.
+   * @param {unknown} error
+   */
+  abort(error) {
+    if (this.#receive && this.#tcp.readyState === "open") this.#tcp.resetAndDestroy?.(); // from Node.js 18.3
+    this.close(error);
+  }
+}
+
+/**
+ * A step of reading, which yields for more data, and gets null at the end of the connection.
+ * @template T
+ * @typedef {Generator<void, T, Buffer | null>} Reading
+ */
+
+const NOTHING = Buffer.alloc(0);
+
+/** Reads one response. */
+class ResponseReader {
+  isReusable = false; // the connection, once the response is read
+  /** @type {Buffer} */
+  #received = NOTHING;
+
+  /** @returns {Reading<HttpResponse>} */
+  *read() {
+    const [first, ...lines] = (yield* this.#readUntil("\r\n\r\n")).split("\r\n");
+    const status = Number(first.slice(9, 12));
+    if (!first.startsWith("HTTP/1.") || !(status >= 100)) throw new Error("the reply is not HTTP");
+    if (status < 200) return yield* this.read();
+    const fields = new Map();
+    for (const line of lines) {
+      const colon = line.indexOf(":");
+      fields.set(line.slice(0, colon).toLowerCase(), line.slice(colon + 1).trim());
+    }
+    this.isReusable = first.startsWith("HTTP/1.1") && !/close/i.test(fields.get("connection") ?? "");
+    const body = status === 204 || status === 304 ? NOTHING : yield* this.#readBody(fields);
+    this.isReusable &&= this.#received.length === 0;
+    return { status, fields, body: body.toString() };
+  }
+
+  /**
+   * @param {Map<string, string>} fields
+   * @returns {Reading<Buffer>}
+   */
+  *#readBody(fields) {
+    if (fields.has("transfer-encoding")) return yield* this.#readChunks();
+    if (fields.has("content-length")) return yield* this.#read(Number(fields.get("content-length")));
+    this.isReusable = false;
+    const parts = [this.#received];
+    for (let data = yield; data; data = yield) parts.push(data);
+    return Buffer.concat(parts);
+  }
+
+  /** @returns {Reading<Buffer>} */
+  *#readChunks() {
+    const chunks = [];
+    for (;;) {
+      const size = parseInt(yield* this.#readUntil("\r\n"), 16);
+      if (size === 0) break;
+      chunks.push(yield* this.#read(size));
+      yield* this.#read(2);
+    }
+    while (yield* this.#readUntil("\r\n")) continue; // trailers
+    return Buffer.concat(chunks);
+  }
+
+  /**
+   * @param {string} end
+   * @returns {Reading<string>}
+   */
+  *#readUntil(end) {
+    for (;;) {
+      const at = this.#received.indexOf(end);
+      if (at >= 0) return (yield* this.#read(at + end.length)).toString("latin1", 0, at);
+      if (this.#received.length > HEAD_BYTES_MAX) throw new Error("the reply is not HTTP");
+      yield* this.#fill(this.#received.length + 1);
     }
   }
 
   /**
-   * Returns for how many seconds an attempt that was given up can still undo a record of the batch.
-   * @param {Batch} batch
+   * @param {number} size
+   * @returns {Reading<Buffer>}
    */
-  #untilSettled(batch) {
-    const opposite = [...this.#givenUp.values()].filter(({ ordered, removal }) => batch.removals.has(!removal) && !(ordered && batch.ordered));
-    return Math.max(...opposite.map(({ at }) => at)) + this.#lateSeconds - now();
+  *#read(size) {
+    if (!(size >= 0)) throw new Error("the reply is not HTTP");
+    if (this.#received.length < size) yield* this.#fill(size);
+    const data = this.#received.subarray(0, size);
+    this.#received = this.#received.subarray(size);
+    return data;
   }
 
-  /** @param {number} seconds */
-  async #pause(seconds) {
-    if (seconds <= 0 || this.#aborted) return;
-    await new Promise((wake) => {
-      const timer = setTimeout(wake, 1000 * seconds);
-      this.#endPause = () => {
-        clearTimeout(timer);
-        wake(undefined);
-      };
-    });
+  /**
+   * Receives until at least so many bytes are there.
+   * @param {number} size
+   * @returns {Reading<void>}
+   */
+  *#fill(size) {
+    const parts = this.#received.length ? [this.#received] : [];
+    for (let length = this.#received.length; length < size; ) {
+      const data = yield;
+      if (!data) throw new Error("the connection has ended without a whole reply");
+      parts.push(data);
+      length += data.length;
+    }
+    this.#received = parts.length === 1 ? parts[0] : Buffer.concat(parts);
   }
 }
