@@ -4,12 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -84,6 +87,30 @@ func TestHAProxyForwardsNoErasing(t *testing.T) {
 		method, path, _ := strings.Cut(line, " ")
 		if err := harness.WantReply(method, base+path, "", 403, "HEADCOUNT_FORWARD_"); err != nil {
 			t.Error(err)
+		}
+	}
+}
+
+// A node's 503 may come after the client has left, and has sent the opposite write. So only a read goes on to another node.
+func TestHAProxyRepeatsNoWrite(t *testing.T) {
+	harness.Installed(t, "haproxy")
+	var arrived atomic.Int32
+	refusing := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/readyz" {
+			arrived.Add(1)
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	}))
+	defer refusing.Close()
+	n := &harness.Node{HTTP: refusing.Listener.Addr().String()}
+	base := harness.StartHAProxy(t, []*harness.Node{n, n, n})
+	for request, want := range map[string]int32{"POST /users": 1, "PUT /audiences/a": 1, "POST /uploads": 1, "GET /users/u1": 3, "POST /users/lookup": 3} {
+		method, path, _ := strings.Cut(request, " ")
+		if err := harness.WantReply(method, base+path, "", http.StatusServiceUnavailable, ""); err != nil {
+			t.Error(err)
+		}
+		if got := arrived.Swap(0); got != want {
+			t.Errorf("%s was sent %d times, want %d", request, got, want)
 		}
 	}
 }
