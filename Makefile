@@ -99,13 +99,13 @@ test-gate: deps ## the system tests that .ci/run runs beside the quick ones: gat
 	$(OPTIONAL)@scripts/deps.sh chromium curl ext4
 	HEADCOUNT_SYSTEMTEST_GATE=1 $(GOTEST) -count=1 -timeout 30m ./systemtest
 
-test-all: test-programs ## all tests, with default.pgo; also those with proxies, a browser, S3, older releases, and faults of networks and disks
+test-all: test-programs ## all tests, with default.pgo; also those with proxies, web servers, a browser, S3, older releases, and faults of networks and disks
 	$(GO) test -timeout 20m $(UNIT)
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
 test-programs: deps ## install all programs that tests use
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node npm python pip ext4 faketime strace
-	$(OPTIONAL)@scripts/deps.sh redis
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl node npm python pip servers ext4 faketime strace
+	$(OPTIONAL)@scripts/deps.sh redis redis-clients
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio
 
@@ -157,6 +157,7 @@ bench: ## a short form of every measurement, into bench/results (LONG=1: hours, 
 	-@scripts/deps.sh redis
 	-@scripts/deps.sh etcd
 	-@scripts/deps.sh strace
+	-@scripts/deps.sh python node redis-clients
 	@scripts/bench.sh $(if $(LONG),long)
 
 profile: ## renew default.pgo, the profile that headcount is compiled with, from clusters under load

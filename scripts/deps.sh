@@ -2,6 +2,7 @@
 # Installs the named programs, which the Go toolchain does not provide, if they are missing.
 #
 #   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
+#                   [servers] [redis-clients] [pyflakes]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -16,7 +17,9 @@
 #   npm         Node.js and npm: to check the types of the console and of the example client
 #   node, python  to run the example clients
 #   pip         Debian's pip and setuptools: to install the Python client without a network
-#   mypy        to check the types of the Python client
+#   mypy, pyflakes  to check the Python client, and the programs that test it
+#   servers     uWSGI, Gunicorn, gevent and uvicorn: to test the Python client inside them
+#   redis-clients  redis-py and node-redis: to measure the clients beside them
 #   ext4        mkfs.ext4: to test full disks and power loss
 #   faketime    libfaketime: to give PostgreSQL a wrong clock
 #   strace      to give a node a slow disk
@@ -122,6 +125,12 @@ install_program() {
   fi
 }
 
+# These packages have only the programs, and start no service.
+install_servers() {
+  [[ -x /usr/bin/uwsgi_python3 && -x /usr/bin/gunicorn && -x /usr/bin/uvicorn && -d /usr/lib/python3/dist-packages/gevent ]] && return
+  apt_install "Python's web servers" uwsgi-core uwsgi-plugin-python3 gunicorn python3-gevent uvicorn
+}
+
 # Debian has no MinIO. conda-forge's takes seconds; building it takes minutes, but needs only Go.
 # internal/testenv/minio looks for it in the same place.
 install_minio() {
@@ -154,10 +163,13 @@ for wanted in "$@"; do
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     pip) /usr/bin/python3 -c 'import setuptools, wheel, pip' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
     mypy) command -v mypy >/dev/null || apt_install mypy mypy ;;
+    pyflakes) command -v pyflakes3 >/dev/null || apt_install pyflakes pyflakes3 ;;
+    servers) install_servers ;;
+    redis-clients) [[ -d /usr/lib/python3/dist-packages/redis && -d /usr/share/nodejs/redis ]] || apt_install "the clients of Redis" python3-redis node-redis ;;
     ext4) command -v mkfs.ext4 >/dev/null || [[ -x /usr/sbin/mkfs.ext4 ]] || apt_install mkfs.ext4 e2fsprogs ;;
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     strace) command -v strace >/dev/null || apt_install strace strace ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, pip, mypy, ext4, faketime, strace or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, pip, mypy, pyflakes, servers, redis-clients, ext4, faketime, strace or minio" ;;
   esac
 done

@@ -12,26 +12,31 @@ import (
 	"time"
 
 	"headcount/bench/local"
+	"headcount/client"
 	"headcount/internal/testenv"
 	"headcount/pglocal"
 )
 
 // A language has an example client.
-type language struct {
-	block, program, extension string
-	trust                     string   // the variable that names a file of authorities
-	variables                 []string // for run
-}
+type language struct{ block, program, extension string }
 
-var languages = []language{{"python", "python3", ".py", "SSL_CERT_FILE", nil}, {"js", "node", ".mjs", "NODE_EXTRA_CA_CERTS", nil}}
+var (
+	python    = language{"python", "python3", ".py"}
+	languages = []language{python, {"js", "node", ".mjs"}}
+)
 
 // run runs a program that lies beside a copy of the example client, and returns what it prints.
 func (l language) run(t *testing.T, program string, args ...string) string {
 	t.Helper()
+	return l.runWith(t, nil, program, args...)
+}
+
+// runWith is run with more variables in the environment.
+func (l language) runWith(t *testing.T, variables []string, program string, args ...string) string {
+	t.Helper()
 	needPrograms(t, l.program)
 	dir := t.TempDir()
 	writeFiles(t, dir, map[string]string{"main" + l.extension: program, "headcount" + l.extension: read(t, "examples/headcount"+l.extension)})
-	variables := append([]string{"NODE_NO_WARNINGS=1"}, l.variables...) // Node.js 18 calls fetch experimental
 	return runIn(t, dir, "env", slices.Concat(variables, []string{l.program, "main" + l.extension}, args)...)
 }
 
@@ -65,22 +70,20 @@ func startCluster(t *testing.T, o local.Options) (*local.Cluster, local.Options)
 	return cluster, o
 }
 
-// lateAddition has programs that remove a member, and then count after an older and after a newer addition.
-var lateAddition = map[string]string{
-	"python": `import sys, headcount
-h = headcount.Headcount(sys.argv[1:])
-h.remove("u", "python/late", 2)
-for order in 1.5, "2027-12-28T13:20:00Z":
-    print(h.count("python/late", h.add("u", "python/late", "1d", order)))`,
-	"js": `import { Headcount } from "./headcount.mjs";
-const h = new Headcount(process.argv.slice(2));
-await h.remove("u", "js/late", 2);
-for (const order of [1.5, "2027-12-28T13:20:00Z"]) console.log(await h.count("js/late", await h.add("u", "js/late", "1d", order)));`,
+// dial returns a patient client of a cluster.
+func dial(t *testing.T, cluster *local.Cluster) *client.Client {
+	headcount, err := client.New(client.Options{RetriesMax: 20}, cluster.URLs()...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(headcount.Close)
+	return headcount
 }
 
 func TestClientsPage(t *testing.T) {
 	cluster, o := startCluster(t, local.Options{})
 	examples := examplesIn(movePorts(read(t, "docs/CLIENTS.md"), o.Port))
+	examples = slices.DeleteFunc(examples, func(e example) bool { return e.output == "" }) // package systemtest runs the servers
 	runAll := func(state string) {
 		for _, l := range languages {
 			t.Run(state+"/"+l.block, func(t *testing.T) {
@@ -97,13 +100,6 @@ func TestClientsPage(t *testing.T) {
 		}
 	}
 	runAll("all nodes up")
-	for _, l := range languages {
-		t.Run("order/"+l.block, func(t *testing.T) {
-			if output := l.run(t, lateAddition[l.block], cluster.URLs()[0]); output != "0\n1\n" {
-				t.Errorf("the counts after an older and a newer addition are %q", output)
-			}
-		})
-	}
 	if err := cluster.Signal("n1", syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}

@@ -38,10 +38,9 @@ type heldWrite struct {
 	since time.Time
 }
 
-func startCutter(t *testing.T, port int, seed uint64) (c *cutter, url string) {
-	c = &cutter{pass: forwardTo(port), random: rand.New(rand.NewPCG(seed, 0))}
-	url, _ = startProxy(t, []http.HandlerFunc{c.serve})
-	return c, url
+func startCutter(t *testing.T, port int, seed uint64) (*cutter, string) {
+	c := &cutter{pass: forwardTo(port), random: rand.New(rand.NewPCG(seed, 0))}
+	return c, serve(t, c.serve)
 }
 
 func (c *cutter) serve(w http.ResponseWriter, r *http.Request) {
@@ -96,12 +95,8 @@ func (c *cutter) finish() {
 func TestClientsBehindARelayThatCuts(t *testing.T) {
 	testenv.Long(t, "removals wait after each cut")
 	cluster, o := startCluster(t, local.Options{})
-	direct, err := client.New(client.Options{RetriesMax: 20}, cluster.URLs()...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer direct.Close()
-	programs, seed := writerPrograms(t), uint64(0)
+	direct := dial(t, cluster)
+	drivers, seed := buildDrivers(t), uint64(0)
 
 	var writing sync.WaitGroup
 	defer writing.Wait()
@@ -119,10 +114,10 @@ func TestClientsBehindARelayThatCuts(t *testing.T) {
 			})
 		})
 	}
-	for _, p := range programs {
+	for _, d := range drivers {
 		for _, retryFor := range []float64{120, 0.001} {
-			run(fmt.Sprintf("%s-writer-%v", p.name, retryFor), func(t *testing.T, url string) map[string]string {
-				return p.writeThroughCuts(t, writerOptions{URLs: []string{url}, RetryFor: retryFor})
+			run(fmt.Sprintf("%s-writer-%v", d.name, retryFor), func(t *testing.T, url string) map[string]string {
+				return d.writeThroughCuts(t, clientOptions{URLs: []string{url}, RetryFor: retryFor})
 			})
 		}
 	}
@@ -150,13 +145,13 @@ func TestClientsBehindARelayThatCuts(t *testing.T) {
 // cutUsers are added in groups of ten. The first of each group is removed by the next request.
 const cutUsers = 200
 
-func (p writerProgram) writeThroughCuts(t *testing.T, o writerOptions) map[string]string {
+func (d driver) writeThroughCuts(t *testing.T, o clientOptions) map[string]string {
 	var script strings.Builder
 	for first := 0; first < cutUsers; first += 10 {
 		fmt.Fprintf(&script, "%scount s\nremove @%d s\ncount s\n", numbered(first, first+9, "add @# s\n"), first)
 	}
 	reported := map[string]string{}
-	for line := range strings.Lines(p.follow(t, o, script.String())) {
+	for line := range strings.Lines(d.follow(t, o, script.String())) {
 		if words := strings.Fields(line); words[0] != "count" {
 			reported[strings.Replace(words[0], "@", t.Name(), 1)] = words[1]
 		}

@@ -17,7 +17,7 @@ func TestTheGoClientIsAModuleWithoutRequirements(t *testing.T) {
 	needPrograms(t, "make")
 	const path, before = "example.com/shop/headcount", "module example.com/shop\n\ngo 1.23\n"
 	dir := t.TempDir()
-	program := strings.Replace(read(t, "internal/testenv/manual/testdata/writer/main.go"), `"headcount/client"`, `client "`+path+`"`, 1)
+	program := strings.Replace(read(t, "internal/testenv/manual/testdata/driver/main.go"), `"headcount/client"`, `client "`+path+`"`, 1)
 	writeFiles(t, dir, map[string]string{"go.mod": before, "main.go": program})
 	for range 2 { // the second time is an update
 		runIn(t, repository, "make", "client-module", "CLIENT_DIR="+filepath.Join(dir, "headcount"), "CLIENT_MODULE="+path)

@@ -20,17 +20,13 @@ import (
 func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
 	testenv.Long(t, "the writers wait 25 seconds after an unknown outcome")
 	cluster, _ := startCluster(t, local.Options{})
-	programs := writerPrograms(t)
+	drivers := buildDrivers(t)
 	leader, err := cluster.AwaitSteady(t.Context(), time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
 	frozen := map[string]string{"n1": "n2", "n2": "n1", "n3": "n1"}[leader] // the writers begin at n1
-	headcount, err := client.New(client.Options{RetriesMax: 20}, cluster.URLs()...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer headcount.Close()
+	headcount := dial(t, cluster)
 
 	const users = 20_000 // of each writer; every tenth is removed again
 	var script strings.Builder
@@ -46,14 +42,14 @@ func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	var names []string
-	for _, p := range programs {
-		for kind, o := range map[string]writerOptions{"patient": {}, "hasty": {RetryFor: 1, RecordsMax: 5000, Drop: true}} {
-			name := p.name + "-" + kind
+	for _, d := range drivers {
+		for kind, o := range map[string]clientOptions{"patient": {}, "hasty": {RetryFor: 1, RecordsMax: 5000, Drop: true}} {
+			name := d.name + "-" + kind
 			o.URLs, o.Interval, names = cluster.URLs(), 0.1, append(names, name)
 			writing.Go(func() {
 				t.Run(name, func(t *testing.T) {
 					reported := map[string]string{} // the outcome, by user
-					for line := range strings.Lines(p.follow(t, o, script.String())) {
+					for line := range strings.Lines(d.follow(t, o, script.String())) {
 						words := strings.Fields(line)
 						reported[strings.Replace(words[0], "@", t.Name(), 1)] = words[1]
 					}
@@ -107,16 +103,41 @@ func wantUsers(t *testing.T, headcount *client.Client, users int, reported map[s
 	}
 }
 
+// A node's memory is full. The writers have additions, and removals before, between and behind them.
+func TestWritersDeliverRemovalsWhileMemoryIsFull(t *testing.T) {
+	testenv.Long(t, "fills a node")
+	cluster, _ := startCluster(t, local.Options{Nodes: 1, Settings: local.Settings{"write": {"memory_bytes_max: 16MiB"}}})
+	drivers, headcount := buildDrivers(t), dial(t, cluster)
+	const members = 5010 // so that a node applies a whole chunk of removals before it refuses the next
+	for _, d := range drivers {
+		d.want(t, clientOptions{URLs: cluster.URLs()}, numbered(1, members, "add u# "+d.name+"\n")+"close 60\n", "")
+	}
+	for round, isFull := 0, false; !isFull; round++ {
+		body := numbered(1, 10_000, fmt.Sprintf(`{"ID":"f%d-#","segments":["a","b","c","d","e"]}`+"\n", round))
+		reply, err := http.Post(cluster.URLs()[0]+"/users", "application/x-ndjson", strings.NewReader(body))
+		if err != nil || round == 200 {
+			t.Fatalf("the node is not full after %d rounds: %v", round, err)
+		}
+		reply.Body.Close()
+		isFull = reply.StatusCode == http.StatusServiceUnavailable
+	}
+
+	forEach(t, drivers, "full", func(t *testing.T, d driver) {
+		remove := "remove u# " + d.name + "\n"
+		script := numbered(1, 5000, remove) + numbered(5001, 5005, "add new# s\n"+remove) + "sleep 1\n" + numbered(5006, members, remove) + "close 60\n"
+		d.want(t, clientOptions{URLs: cluster.URLs(), Interval: 0.5, RetryFor: 4}, script, numbered(5001, 5005, "new# … memory-full\n"))
+		if left, err := headcount.Count(t.Context(), d.name, client.Linearizable()); left != 0 || err != nil {
+			t.Errorf("%d users are still members: %v", left, err)
+		}
+	})
+}
+
 // The writers share one node with far more bulk requests than it can write. They are refused, and never left in doubt.
 func TestWritersSlowDownUnderOverload(t *testing.T) {
 	testenv.Long(t, "each refusal takes five seconds")
 	cluster, _ := startCluster(t, local.Options{})
-	programs, url := writerPrograms(t), cluster.URLs()[0]
-	headcount, err := client.New(client.Options{RetriesMax: 20}, url)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer headcount.Close()
+	drivers, url := buildDrivers(t), cluster.URLs()[0]
+	headcount := dial(t, cluster)
 
 	ctx, stop := context.WithCancel(t.Context())
 	var flooding sync.WaitGroup
@@ -151,15 +172,15 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 			fmt.Fprintf(&script, "add @%d s\n", i)
 		}
 	}
-	script.WriteString("abort 150\n") // at its exit, the Python program would wait only 30 seconds
+	script.WriteString("close 150\n") // at its exit, the Python program would wait only 20 seconds
 	var writing sync.WaitGroup
 	defer writing.Wait()
-	for _, p := range programs {
+	for _, d := range drivers {
 		for kind, retryFor := range map[string]float64{"patient": 600, "hasty": 1} {
 			writing.Go(func() {
-				t.Run(p.name+"-"+kind, func(t *testing.T) {
+				t.Run(d.name+"-"+kind, func(t *testing.T) {
 					reported := map[string]string{} // the outcome, by user
-					for line := range strings.Lines(p.follow(t, writerOptions{URLs: []string{url}, RetryFor: retryFor}, script.String())) {
+					for line := range strings.Lines(d.follow(t, clientOptions{URLs: []string{url}, RetryFor: retryFor}, script.String())) {
 						words := strings.Fields(line)
 						if words[1] != "not-applied" || kind == "patient" {
 							t.Fatal(line)
