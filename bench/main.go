@@ -14,6 +14,7 @@
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench audiences --only members --nodes 6 --set cluster.shards=6 --against OLD
 //	go run ./bench lookups --against OLD
+//	go run ./bench clients --against OLD_CHECKOUT
 //	go run ./bench scale --clusters 3:1,12:4,12:16
 //	go run ./bench import
 //	go run ./bench grow --postgres auto
@@ -146,6 +147,16 @@
 // of GET /changes must get each user's entry and then the expiry, once each. Its times include the wait for the end
 // of the bucket, 59 seconds by default. At last the watches are ended, and the removal of their timers is timed.
 //
+// # The clients
+//
+// clients runs the programs in bench/clients, each turn in a new process that first does half a turn to warm up. It takes the
+// processor time of that process, with all its threads. The jobs:
+//
+//	lookup     one lookup after the other, of a user in 1, 5 or 50 segments
+//	hgetall    the same with redis-py or node-redis, of a hash with as many fields; NODE_PATH may name another node-redis
+//	writer     different additions to 50 segments, given to a writer as fast as it takes them, until it is closed
+//	repeats    the same with each addition ten times in a row
+//
 // # Failures
 //
 //	503 with a problem document     counted; the connection pauses for Retry-After
@@ -192,6 +203,7 @@ const usage = `usage: bench COMMAND [flags]
   failover   kills, pauses, stops and slows the leaders of a cluster of its own
   audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
   lookups    measures lookups and erasures of users among few and many segments
+  clients    measures the processor time of the Python, Node.js and Go clients, beside those of Redis
   scale      calculates what more nodes gain, from the processor time of the busiest
   import     imports 10 million rows from CSV and from Parquet, and kills and resumes an import
   grow       fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
@@ -237,6 +249,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &audiencesCommand{}
 	case "lookups":
 		c = &lookupsCommand{}
+	case "clients":
+		c = &clientsCommand{}
 	case "scale":
 		c = &scaleCommand{}
 	case "import":

@@ -11,8 +11,10 @@ if [[ -n $unformatted ]]; then
 fi
 scripts/lint-console.sh
 scripts/lint-openapi.sh
-scripts/deps.sh mypy
-mypy --strict --python-version 3.9 --cache-dir /dev/null examples/headcount.py
+scripts/deps.sh mypy pyflakes
+mypy --strict --python-version 3.9 --cache-dir /dev/null examples/headcount.py bench/clients/measure.py
+git ls-files '*.py' | xargs pyflakes3
+git ls-files '*.mjs' | xargs -n 1 node --check
 # Without shellcheck and pyflakes, so that the result does not depend on what is installed.
 go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes= .github/workflows/*.yml
 go mod tidy -diff

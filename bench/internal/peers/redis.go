@@ -85,6 +85,20 @@ func (r Redis) Ask(ctx context.Context, command string, keys ...string) (replies
 	return replies, cmp.Or(err, cmp.Or(s.refusals...))
 }
 
+// SetField sets a field of a hash.
+func (r Redis) SetField(ctx context.Context, key, field, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, drive.StartTimeout)
+	defer cancel()
+	s, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	defer s.Close()
+	s.add("HSET", []byte(key), []byte(field), []byte(value))
+	err = s.exchange(1)
+	return cmp.Or(err, cmp.Or(s.refusals...))
+}
+
 func (r Redis) dial(ctx context.Context) (*redisSender, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(r.Port)))
 	if err != nil {
