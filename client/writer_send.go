@@ -78,7 +78,11 @@ func (s *batchSender) giveUpOverdue(ctx context.Context, d *delivery) (sendBy ti
 	margin := min(patience/10, time.Second)
 	now := time.Now()
 	overdue, oldest := d.takeOlderThan(patience - margin)
-	s.fail(overdue, append(d.lastRound, errOverdue)...)
+	causes := d.lastRound
+	if len(overdue) > 0 && s.client.late.left(overdue[0].effects()|d.effects()) > 0 {
+		causes = append(causes, errLateWrite)
+	}
+	s.fail(overdue, append(causes, errOverdue)...)
 	return now.Add(patience - oldest)
 }
 

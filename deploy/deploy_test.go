@@ -215,7 +215,7 @@ func TestLoadBalancer(t *testing.T) {
 		t.Error("servers are not checked")
 	}
 	wantEqual(t, "retries of sent requests", backend["retry-on"], []string{"conn-failure 503"})
-	if !slices.Contains(backend["http-request"], "disable-l7-retry unless reads") || !slices.Contains(backend["option"], "abortonclose") {
+	if !slices.Contains(backend["http-request"], "disable-l7-retry unless METH_GET || METH_POST question") || !slices.Contains(backend["option"], "abortonclose") {
 		t.Error("a write may be sent after its client has left")
 	}
 

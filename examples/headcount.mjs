@@ -21,6 +21,7 @@ export class HeadcountError extends Error {
    */
   constructor(detail, unknown, code = "") {
     super(detail);
+    this.name = "HeadcountError";
     this.unknown = unknown;
     this.code = code;
   }
@@ -78,7 +79,11 @@ export class Headcount {
    * @param {{suppress?: string}} options With `suppress`, which is a duration or "never", the cluster ignores new memberships
    *   of the user for that long.
    */
-  async erase(user, { suppress } = {}) {
+  async erase(user, options = {}) {
+    const { suppress, ...others } = options;
+    if (typeof options !== "object" || Object.keys(others).length > 0) {
+      throw new TypeError('nobody was erased: give the options as { suppress: "never" }');
+    }
     const query = suppress === undefined ? "" : `?suppress=${encodeURIComponent(suppress)}`;
     return (await this.#call("DELETE", `/users${query}`, { body: { IDs: [user] }, repeatable: false })).version;
   }
@@ -270,8 +275,12 @@ class Attempt {
 /**
  * Returns the text of an error, or of its parts: Node.js gives one for each address of a name.
  * @param {unknown} error
+ * @returns {string}
  */
-const describe = (error) => String(error instanceof AggregateError ? error.errors : error);
+function describe(error) {
+  if (error instanceof AggregateError) return error.errors.map(describe).join(", ");
+  return error instanceof Error ? error.message : String(error);
+}
 
 // The writer
 
@@ -317,9 +326,8 @@ export class Writer {
    * @param {{interval?: number, recordsMax?: number, dropWhenFull?: boolean, retryFor?: number}} options
    */
   constructor(client, failed, { interval = 0.1, recordsMax = 100_000, dropWhenFull = false, retryFor = 120 } = {}) {
-    if (typeof failed !== "function" || !(interval >= 0 && recordsMax >= 1 && retryFor >= 0)) {
-      throw new TypeError("give a function as failed, a recordsMax of 1 or more, and no negative times");
-    }
+    if (!client?.nodes || typeof failed !== "function") throw new TypeError("give a Headcount, and a function for the records that fail");
+    if (!(interval >= 0 && recordsMax >= 1 && retryFor >= 0)) throw new TypeError("give a recordsMax of 1 or more, and no negative times");
     this.#recordsMax = recordsMax;
     this.#dropWhenFull = dropWhenFull;
     const batchMax = Math.min(BATCH_RECORDS_MAX, recordsMax / 2); // one batch can fill while another is sent
@@ -690,7 +698,8 @@ class Sender {
    */
   #giveUpOverdue(batch) {
     const last = batch.failures.at(-1);
-    const cause = last ? `: ${last.detail}` : "";
+    let cause = last ? `: ${last.detail}` : "";
+    if (!last && this.#endOfDoubt(batch) > now()) cause = ": an earlier write has had no answer, and may still take effect";
     if (this.#closing.signal.aborted) {
       this.#backlog.fail(batch, batch.entries, `the writer was closed before the cluster had taken the record${cause}`, last?.code);
     }
@@ -752,10 +761,9 @@ class Sender {
   #noteReply(batch, entries, { rejected, rejections: named }) {
     const unnamed = rejected - named.length;
     const settled = unnamed ? named[named.length - 1].record : entries.length;
-    for (const { record, reason, code } of named) {
-      this.#backlog.report(JSON.parse(entries[record - 1].line), new HeadcountError(reason, false, code));
-    }
+    const rejections = named.map(({ record, reason, code }) => ({ entry: entries[record - 1], error: new HeadcountError(reason, false, code) }));
     this.#backlog.release(batch.entries.splice(0, settled));
+    for (const { entry, error } of rejections) this.#backlog.report(JSON.parse(entry.line), error);
     batch.failures = [];
     if (unnamed) { // a reply names only the first rejections, so the rest is sent again in pieces with about that many
       const rest = entries.slice(settled);

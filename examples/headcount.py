@@ -15,6 +15,7 @@ import base64
 import contextlib
 import functools
 import ipaddress
+import inspect
 import itertools
 import json
 import logging
@@ -33,10 +34,10 @@ import sys
 import threading
 import time
 import urllib.request
+import weakref
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass, field
-from types import ModuleType
 from typing import Any, NamedTuple, TypeVar
 from urllib.parse import SplitResult, quote, unquote, urlsplit
 
@@ -80,7 +81,7 @@ class Headcount:
 
         With `exact_expiries`, the nodes do not round the expiries of this client's writes to write.expiry_step.
         """
-        token = token.strip()
+        token = (token or "").strip()
         if not urls or isinstance(urls, str):
             raise ValueError('give a list of URLs, such as ["http://127.0.0.1:8000"]')
         if not (token.isascii() and token.isprintable()):
@@ -113,7 +114,7 @@ class Headcount:
 
         With `suppress`, which is a duration or "never", the cluster ignores new memberships of the user for that long.
         """
-        query = "" if suppress is None else f"?suppress={quote(suppress, safe='')}"
+        query = "" if suppress is None else f"?suppress={quote(str(suppress), safe='')}"
         return self._call("DELETE", "/users" + query, {"IDs": [user]}, repeatable=False)[1]
 
     def count(self, segment: str, min_version: str = "") -> int:
@@ -244,6 +245,8 @@ _LATE_SECONDS_DEFAULT = 25  # for which an attempt that was given up may still t
 _PAUSE_SECONDS_MAX = 5  # one node may ask for more, while another is back sooner
 _FIRST_ATTEMPT_SECONDS = 1  # for which a record may wait for its first attempt, however short retry_for is
 _CLOSE_AT_EXIT_SECONDS = 20  # Gunicorn and Kubernetes kill after 30
+_WAITING_RETRY_SECONDS = 2  # the most of retry_for, where the caller waits for each record
+_WAITING_FULL_SECONDS = 10  # for which such a writer then counts as full, so that an outage does not hold up every page
 _NO_ROOM = {"memory-full", "disk-full"}  # the codes that refuse additions while removals go on
 _APPLIED = ("created", "renewed", "unchanged", "expired", "deleted", "absent")  # the counts of a bulk reply
 
@@ -268,8 +271,10 @@ class Writer:
         drop_when_full: bool = False,
         retry_for: float = 120,
     ) -> None:
-        if not (callable(failed) and interval >= 0 and records_max >= 1 and retry_for >= 0):
-            raise ValueError("give a function as failed, a records_max of 1 or more, and no negative times")
+        if not (isinstance(client, Headcount) and callable(failed)):
+            raise ValueError("give a Headcount, and a function for the records that fail")
+        if not (interval >= 0 and records_max >= 1 and retry_for >= 0):
+            raise ValueError("give a records_max of 1 or more, and no negative times")
         self._client = client
         self._failed = failed
         self._interval = interval
@@ -278,7 +283,7 @@ class Writer:
         self._retry_for = retry_for
         self._closed = False
         self._inboxes: dict[int, _Inbox] = {}  # by process ID
-        self._uwsgi = sys.modules.get("uwsgi")  # the server itself provides that module
+        _writers.add(self)
 
     def add(self, user: str, segment: str, expires_in: str, order: float | str | None = None) -> None:
         """Takes a membership to be added or renewed. Waits only for room, if the writer is full and does not drop.
@@ -308,6 +313,8 @@ class Writer:
         """
         self._closed = True
         inbox = self._inbox()
+        if inbox.ended:
+            return
         inbox.close(math.inf if timeout is None else timeout)
         if not inbox.await_end():
             raise TimeoutError("the writer was closed before the cluster had taken all its records")
@@ -326,19 +333,31 @@ class Writer:
         inbox = self._inbox()
         if record.is_too_long:
             self._report(record, HeadcountError("a value of the record is longer than 128 characters"))
-        elif not inbox.fold(record) and not self._take(inbox, record):
+        elif not (self._settle(inbox, record) if _may_lose_threads() else self._take(inbox, record)):
             reason = "closed" if inbox.closed else "full"
             self._report(record, HeadcountError(f"dropped, because the writer is {reason}", code="dropped"))
-        if self._uwsgi:
-            _await_commit_if_needed(self._uwsgi, inbox)
+
+    def _settle(self, inbox: _Inbox, record: _Record) -> bool:
+        """Is _take for a process that must hold no records: it also waits until the record is committed or reported."""
+        if self._drop_when_full and not record.is_removal and record.taken < inbox.full_until:
+            return False
+        is_taken = self._take(inbox, record)
+        inbox.flush(math.inf)
+        if time.monotonic() - record.taken >= _WAITING_RETRY_SECONDS:
+            inbox.full_until = time.monotonic() + _WAITING_FULL_SECONDS
+        return is_taken
 
     def _take(self, inbox: _Inbox, record: _Record) -> bool:
+        """Gives a record to the thread, and says whether that was possible."""
+        if inbox.fold(record):
+            return True
         held = inbox.held[record.is_removal]
         if len(held) >= self._records_max:
             if self._drop_when_full:
                 return False
             inbox.changed.wait_for(lambda: len(held) < self._records_max or inbox.closed, math.inf)
         if not inbox.started and not inbox.closed:
+            _check_gevent()
             _close_at_exit(inbox)
             inbox.changed.note_new_thread()
             _thread.start_new_thread(_Sender(self, inbox).run, ())  # Thread.start holds locks that the new thread needs
@@ -353,7 +372,7 @@ class Writer:
 
 
 class _Record:
-    __slots__ = ("line", "membership", "is_removal", "is_ordered", "is_too_long", "taken", "is_queued", "unknown")
+    __slots__ = ("line", "membership", "is_removal", "is_ordered", "is_too_long", "taken", "repeated", "is_queued", "unknown")
 
     def __init__(self, user: str, segment: str, change: str, order: float | str | None) -> None:
         self.membership = f'"ID":{_encode(user)},"segment":{_encode(segment)}'
@@ -363,7 +382,7 @@ class _Record:
             change += f',"order":{_encode(order)}'
         self.line = f"{{{self.membership},{change}}}"
         self.is_too_long = len(self.line) > _NAME_LENGTH_MAX and max(len(str(user)), len(str(segment)), len(change)) > _NAME_LENGTH_MAX
-        self.taken = time.monotonic()  # or last repeated
+        self.taken = self.repeated = time.monotonic()
         self.is_queued = False
         self.unknown = False  # it may have been applied
 
@@ -387,7 +406,7 @@ class _Inbox:
         self.started = False
         self.closed = closed
         self.deadline = _Deadline(math.inf)  # of closing
-        self.no_wait_until = -math.inf  # under uWSGI
+        self.full_until = -math.inf
 
         # Set by the thread
         self.threads = itertools.count()
@@ -403,17 +422,21 @@ class _Inbox:
         """Says whether the last record of the same membership stands for this one too."""
         last = self.latest.get(record.membership)
         if last and last.line == record.line and last.is_queued and not self.closed:
-            last.taken = record.taken
+            last.repeated = record.taken
             return True
         return False
 
     def put(self, record: _Record) -> bool:
-        """Gives a record to the thread, and says whether that was possible."""
+        """Queues a record, unless the inbox is closed."""
         if self.closed:
             return False
         self.latest[record.membership] = record
-        self.held[record.is_removal].add(record)
-        self.records.append(record)
+        try:
+            self.held[record.is_removal].add(record)
+            self.records.append(record)
+        except BaseException:  # of a signal handler
+            self.held[record.is_removal].discard(record)
+            raise
         record.is_queued = True
         if self.latest.get(record.membership) is not record:  # two callers at once: either record may be the last
             self.latest.pop(record.membership, None)
@@ -444,14 +467,19 @@ class _Inbox:
             return True
         try:
             self.changed.wait_for(lambda: self.ended, self.deadline.left())
-        finally:
-            self.close(0)
-            # The thread reports what is left. It stands still if that takes a lock which a signal has interrupted.
-            held = math.inf
-            while not self.ended and self.count_held() < held:
-                held = self.count_held()
-                self.changed.wait_for(lambda: self.ended, 2)
+        except (KeyboardInterrupt, SystemExit):
+            self._give_up()
+            raise
+        self._give_up()
         return self.ended and not self.gave_up
+
+    def _give_up(self) -> None:
+        """Waits while the thread reports what is left. It stands still if that takes a lock which a signal has interrupted."""
+        self.close(0)
+        held = math.inf
+        while not self.ended and self.count_held() < held:
+            held = self.count_held()
+            self.changed.wait_for(lambda: self.ended, 2)
 
 
 class _Batch:
@@ -496,14 +524,28 @@ class _Sender:
     def run(self) -> None:
         if next(self.inbox.threads) > 0:  # two callers have each started one
             return
-        while batch := self.await_batch():
-            self.send(batch)
-            for flush in batch.flushes:
-                flush.is_done = True
+        try:
+            _leave_signals_to_uwsgi()
+            while batch := self.await_batch():
+                self.send(batch)
+                for flush in batch.flushes:
+                    flush.is_done = True
+                self.inbox.changed.notify_all()
+        except BaseException as error:  # under gevent, this thread may get what a signal handler raises
+            self.abandon(f"the writer's thread was ended by {error!r}")
+            raise
+        finally:
+            self.inbox.ended = True
             self.inbox.changed.notify_all()
-        self.inbox.ended = True
-        self.inbox.changed.notify_all()
-        _unclosed.discard(self.inbox)
+            _unclosed.discard(self.inbox)
+
+    def abandon(self, detail: str) -> None:
+        """Closes the inbox, and reports all records, wherever they are."""
+        self.inbox.close(0)
+        self.inbox.records.clear()
+        for record in sorted([*self.inbox.held[False], *self.inbox.held[True]], key=lambda record: record.taken):
+            with contextlib.suppress(BaseException):
+                self.report(record, HeadcountError(detail, unknown=True))
 
     def await_batch(self) -> _Batch | None:
         """Waits for a batch to send, and returns None if there will be none."""
@@ -595,9 +637,13 @@ class _Sender:
             self.inbox.gave_up = True
             self.fail(batch, batch.records, f"the writer was closed before the cluster had taken the record{cause}", code)
         patience = self.writer._retry_for if last else max(self.writer._retry_for, _FIRST_ATTEMPT_SECONDS)
+        if _may_lose_threads():
+            patience = min(patience, _WAITING_RETRY_SECONDS)
         oldest = time.monotonic() - patience
         if batch.due < oldest:
-            overdue = [record for record in batch.records if record.taken < oldest]
+            if not last and self.end_of_doubt(batch) > time.monotonic():
+                cause = ": an earlier write has had no answer, and may still take effect"
+            overdue = [record for record in batch.records if record.repeated < oldest]
             self.fail(batch, overdue, f"the cluster has not taken the record within retry_for{cause}", code)
 
     def end_of_doubt(self, batch: _Batch) -> float:
@@ -641,7 +687,7 @@ class _Sender:
         unnamed = reply["rejected"] - len(named)
         settled = records[: named[-1]["record"]] if unnamed else records
         for rejection in named:
-            self.report(records[rejection["record"] - 1], HeadcountError(rejection["reason"], code=rejection["code"]))
+            self.report(records[rejection["record"] - 1], HeadcountError(rejection["reason"], code=rejection.get("code", "")))
         del batch.records[: len(settled)]
         batch.failures.clear()
         for held in self.inbox.held:
@@ -681,10 +727,9 @@ class _Sender:
             self.inbox.changed.notify_all()
 
     def report(self, record: _Record, error: HeadcountError) -> None:
-        if self.inbox.pid == os.getpid():
-            with contextlib.suppress(SystemExit):  # it would end only this thread
-                self.writer._report(record, error)
         self.inbox.held[record.is_removal].discard(record)
+        if self.inbox.pid == os.getpid():
+            self.writer._report(record, error)
 
 
 def _doubt(records: list[_Record]) -> None:
@@ -703,31 +748,72 @@ def _drain(queue: deque[_T]) -> list[_T]:
 
 # Servers, and the end of a process
 
+_uwsgi: Any = sys.modules.get("uwsgi")  # that server provides the module
+_writers: weakref.WeakSet[Writer] = weakref.WeakSet()
 _unclosed: set[_Inbox] = set()
+_exited: set[int] = set()  # has the ID of this process once it has closed its writers
 
 
-def _await_commit_if_needed(uwsgi: ModuleType, inbox: _Inbox) -> None:
-    """Waits for a writer's thread where uWSGI would not let it finish."""
-    if uwsgi.worker_id() == 0 and uwsgi.mule_id() == 0:
-        # The master runs no exit handlers, and a worker hangs if it is forked while another thread wants the GIL.
-        inbox.flush(math.inf)
-        return
-    has_clean_exit = uwsgi.cores == 1 or ("threads" in uwsgi.opt and uwsgi.version_info >= (2, 0, 25))
-    if uwsgi.has_threads and has_clean_exit:  # without has_threads, other threads run only during a request
-        return
-    if time.monotonic() >= inbox.no_wait_until and not inbox.flush(1):
-        inbox.no_wait_until = time.monotonic() + 9  # so an outage takes a tenth of the worker's time
+def _may_lose_threads() -> bool:
+    """Says whether this process may suspend or end a writer's thread without closing the writer."""
+    if _exited and os.getpid() in _exited:
+        return True
+    if not _uwsgi:
+        return False
+    is_master = _uwsgi.worker_id() == 0 and _uwsgi.mule_id() == 0  # runs no exit handlers, and forks in C
+    has_clean_exit = _uwsgi.cores == 1 or ("threads" in _uwsgi.opt and _uwsgi.version_info >= (2, 0, 25))
+    return is_master or not has_clean_exit or not _uwsgi.has_threads  # without those, a thread runs only during requests
+
+
+def _has_real_threads() -> bool:
+    return inspect.isbuiltin(_thread.start_new_thread)
+
+
+def _leave_signals_to_uwsgi() -> None:
+    """uWSGI exits in its signal handlers. On a writer's thread, the exit handlers would wait for that very thread."""
+    if _uwsgi and _has_real_threads():
+        signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM})
+
+
+def _check_gevent() -> None:
+    gevent = sys.modules.get("gevent")
+    if gevent and not _has_real_threads() and not gevent.get_hub().main_hub:
+        raise RuntimeError("the writer's thread would never run here: use the writer from a greenlet, not from gevent's thread pool")
 
 
 def _close_at_exit(inbox: _Inbox) -> None:
     _unclosed.add(inbox)
     # multiprocessing ends its daemons with SIGTERM, and so the workers at the end of `with Pool()`.
-    if multiprocessing.current_process().daemon and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+    if multiprocessing.current_process().daemon and os.name == "posix" and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
         with contextlib.suppress(ValueError):  # this is not the main thread
-            signal.signal(signal.SIGTERM, _close_all_and_die)
+            _close_on_sigterm()
+
+
+def _close_on_sigterm() -> None:
+    """A thread stands by, because Python runs no handler for a signal that comes just before the main thread blocks."""
+
+    def close_and_exit(*_: object) -> None:
+        _close_all()
+        os._exit(128 + signal.SIGTERM)
+
+    def await_sigterm(reader: socket.socket, _: socket.socket) -> None:
+        while signal.SIGTERM not in reader.recv(64) or signal.getsignal(signal.SIGTERM) is not close_and_exit:
+            pass
+        close_and_exit()
+
+    signal.signal(signal.SIGTERM, close_and_exit)
+    reader, writer = socket.socketpair()
+    writer.setblocking(False)
+    _thread.start_new_thread(await_sigterm, (reader, writer))
+    earlier = signal.set_wakeup_fd(writer.fileno())
+    if earlier == -1:
+        os.register_at_fork(after_in_child=lambda: signal.set_wakeup_fd(-1))
+    else:  # an event loop, which runs the handler
+        signal.set_wakeup_fd(earlier)
 
 
 def _close_all() -> None:
+    _exited.add(os.getpid())
     inboxes = [inbox for inbox in list(_unclosed) if inbox.pid == os.getpid()]
     for inbox in inboxes:
         inbox.close(_CLOSE_AT_EXIT_SECONDS)
@@ -735,20 +821,23 @@ def _close_all() -> None:
         inbox.await_end()
 
 
-def _close_all_and_die(number: int, _: object) -> None:
-    _close_all()
-    signal.signal(number, signal.SIG_DFL)
-    signal.raise_signal(number)
-
-
 def _close_with_worker(_: object = None) -> None:
     """A worker of multiprocessing ends without atexit, and forgets the finalizers that it has inherited."""
     multiprocessing.util.Finalize(None, _close_all, exitpriority=100)  # before queues close, which `failed` may use
 
 
+def _forget_inboxes() -> None:
+    """A later descendant may get the process ID of an ancestor that has ended."""
+    _unclosed.clear()
+    for writer in _writers:
+        writer._inboxes.clear()
+
+
 atexit.register(_close_all)
 _close_with_worker()
 multiprocessing.util.register_after_fork(_close_all, _close_with_worker)
+if os.name == "posix":
+    os.register_at_fork(after_in_child=_forget_inboxes)
 
 
 # Waiting

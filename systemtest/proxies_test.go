@@ -23,7 +23,7 @@ import (
 // An import reads its users from a pipe, and each node is killed in turn while it sends them.
 func TestImportThroughProxies(t *testing.T) {
 	harness.ParallelHeavy(t)
-	for name, start := range map[string]func(*testing.T, []*harness.Node) string{"nginx": harness.StartNginx, "HAProxy": harness.StartHAProxy} {
+	for name, start := range map[string]func(*testing.T, []*harness.Node) string{"nginx": harness.StartNginx, "HAProxy": func(t *testing.T, nodes []*harness.Node) string { return harness.StartHAProxy(t, nodes) }} {
 		t.Run(name, func(t *testing.T) {
 			c := harness.StartCluster(t, harness.Settings{})
 			command := exec.CommandContext(t.Context(), harness.Program, "import", "-", "--url", start(t, c.Nodes), "--segment", "vip", "--expires-in", "30d")
@@ -103,8 +103,11 @@ func TestHAProxyRepeatsNoWrite(t *testing.T) {
 	}))
 	defer refusing.Close()
 	n := &harness.Node{HTTP: refusing.Listener.Addr().String()}
-	base := harness.StartHAProxy(t, []*harness.Node{n, n, n})
-	for request, want := range map[string]int32{"POST /users": 1, "PUT /audiences/a": 1, "POST /uploads": 1, "GET /users/u1": 3, "POST /users/lookup": 3} {
+	base := harness.StartHAProxy(t, []*harness.Node{n, n, n}, "HEADCOUNT_FORWARD_ERASING")
+	for request, want := range map[string]int32{
+		"POST /users": 1, "PUT /audiences/a": 1, "POST /uploads": 1, "DELETE /users/u1": 1, "DELETE /users/lookup": 1, "DELETE /users/lookup/segments/s": 1,
+		"GET /users/u1": 3, "POST /users/lookup": 3, "POST /audience/count": 3,
+	} {
 		method, path, _ := strings.Cut(request, " ")
 		if err := harness.WantReply(method, base+path, "", http.StatusServiceUnavailable, ""); err != nil {
 			t.Error(err)

@@ -22,6 +22,13 @@ def visit(number):
     assert sorted(headcount.lookup(user, writer.flush(60))) == sorted([when, f"of{number}"])
 
 
+def try_to_add():
+    try:
+        writer.add("nobody", when, "1d")
+    except RuntimeError as error:
+        return error
+
+
 patch_if("before-import")
 patch_if("before-fork")
 
@@ -32,6 +39,8 @@ from headcount import Headcount, Writer
 headcount = Headcount([url], tls=ssl.create_default_context(cafile=authority))
 writer = Writer(headcount, print, interval=3600, records_max=8)
 patch_if("before-use")
+if when == "before-use":
+    assert isinstance(gevent.get_hub().threadpool.apply(try_to_add), RuntimeError)
 visit(0)
 patch_if("after-use")
 

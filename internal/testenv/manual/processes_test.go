@@ -16,7 +16,7 @@ func TestPythonInProcessesThreadsAndSignalHandlers(t *testing.T) {
 	testenv.Long(t, "starts many interpreters")
 	cluster, _ := startCluster(t, local.Options{Nodes: 1})
 	headcount, program := dial(t, cluster), read(t, "internal/testenv/manual/testdata/processes.py")
-	cases := []string{"fork_in_c", "no_thread", "signals", "threads"}
+	cases := []string{"fork_in_c", "no_thread", "signals", "interrupts", "threads", "late_thread", "many_pools"}
 	for _, method := range []string{"fork", "spawn", "forkserver"} {
 		cases = append(cases, "process "+method, "executor "+method, "pool "+method)
 	}

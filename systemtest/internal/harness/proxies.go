@@ -42,8 +42,8 @@ func startNginx(t *testing.T, nodes []*Node, path string) string {
 	return StartProxy(t, "nginx", address, config, "-p", dir, "-e", "stderr", "-c")
 }
 
-// StartHAProxy runs deploy/haproxy.cfg with the addresses of these nodes.
-func StartHAProxy(t *testing.T, nodes []*Node) string {
+// StartHAProxy runs deploy/haproxy.cfg with the addresses of these nodes. It sets the given variables to yes.
+func StartHAProxy(t *testing.T, nodes []*Node, variables ...string) string {
 	file, err := os.ReadFile("../deploy/haproxy.cfg")
 	if err != nil {
 		t.Fatal(err)
@@ -51,5 +51,8 @@ func StartHAProxy(t *testing.T, nodes []*Node) string {
 	address := Loopback(FreePorts(t, 1))
 	config := strings.NewReplacer("bind :8000", "bind "+address, "n1:8000", nodes[0].HTTP, "n2:8000", nodes[1].HTTP, "n3:8000", nodes[2].HTTP,
 		"maxconn 16000", "maxconn 200", " resolvers docker resolve-prefer ipv4", "").Replace(string(file))
+	for _, name := range variables {
+		config = strings.Replace(config, "\nglobal\n", "\nglobal\n    setenv "+name+" yes\n", 1)
+	}
 	return StartProxy(t, "haproxy", address, config, "-db", "-f")
 }

@@ -1,5 +1,6 @@
 """processes.py URL SEGMENT CASE [START_METHOD] adds 200 users to a segment: see processes_test.go. It prints only faults."""
 
+import contextlib
 import ctypes
 import gc
 import multiprocessing
@@ -65,6 +66,40 @@ def signals():
             given += 1
         assert headcount.count(f"{segment}{number}", own.flush()) + len(failed) == given
         tag(number)
+
+
+def interrupts():
+    """A handler raises at a random line of add. That must cost the writer none of its room."""
+    own = Writer(headcount, print, records_max=2)
+    own.add("first", f"{segment}-other", "1d")
+    signal.signal(signal.SIGALRM, signal.default_int_handler)
+    for number in range(200):
+        own.flush(60)
+        with contextlib.suppress(KeyboardInterrupt):
+            signal.setitimer(signal.ITIMER_REAL, random.uniform(1e-6, 3e-5))
+            own.add(f"u{number}", f"{segment}-other", "1d")
+            while True:
+                time.sleep(0.001)
+        tag(number)
+
+
+def late_thread():
+    """A worker's thread writes after the worker's finalizers have run."""
+
+    def after_the_main_thread():
+        threading.main_thread().join()
+        tag_all(0, 200)
+
+    worker = multiprocessing.Process(target=lambda: threading.Thread(target=after_the_main_thread).start())
+    worker.start()
+    worker.join()
+
+
+def many_pools():
+    """SIGTERM may come just before a worker blocks."""
+    for first in range(0, 200, 4):
+        with multiprocessing.Pool(4) as pool:
+            pool.map(tag, range(first, first + 4))
 
 
 def threads():
