@@ -813,7 +813,12 @@ def _close_on_sigterm() -> None:
 
 
 def _close_all() -> None:
+    _close_unclosed()
     _exited.add(os.getpid())
+    _close_unclosed()  # those that other threads have begun to use meanwhile
+
+
+def _close_unclosed() -> None:
     inboxes = [inbox for inbox in list(_unclosed) if inbox.pid == os.getpid()]
     for inbox in inboxes:
         inbox.close(_CLOSE_AT_EXIT_SECONDS)

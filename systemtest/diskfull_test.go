@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/client"
 	"headcount/internal/errcode"
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
@@ -59,6 +60,28 @@ func keepErasing(t *testing.T, n *harness.Node) (stop func()) {
 
 func isDiskFull(got harness.Reply) bool {
 	return got.Status == http.StatusServiceUnavailable && strings.Contains(string(got.Body), `"code":"`+errcode.DiskFull+`"`)
+}
+
+// removeBesideAnAddition gives a writer an addition, which the full disks refuse, and a removal.
+func removeBesideAnAddition(t *testing.T, n *harness.Node, removed client.Membership) {
+	headcount, err := client.New(client.Options{}, n.Base)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+	writer, err := headcount.NewWriter(client.WriterOptions{RetryFor: 5 * time.Second, Failed: func(c client.Change, err error) {
+		if c.Remove {
+			t.Error(err)
+		}
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	writer.Add(t.Context(), client.Membership{ID: "new", Segment: "b"})
+	writer.Write(t.Context(), client.Change{Membership: removed, Remove: true})
+	if err := writer.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
 }
 
 // PostgreSQL is down for longer than the disks last, which are far smaller than the outbox's limit asks for.
@@ -112,8 +135,9 @@ func TestAnOutageFillsTheDisks(t *testing.T) {
 	c.Start(follower)
 	c.WaitReady(follower)
 	wantCount := func(n *harness.Node) error {
-		return harness.WantReply("GET", n.Base+"/segments/a/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d`, batches*longIDsPerBatch-1))
+		return harness.WantReply("GET", n.Base+"/segments/a/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d`, batches*longIDsPerBatch-2))
 	}
+	removeBesideAnAddition(t, n, client.Membership{ID: fmt.Sprintf("%0100d", 1), Segment: "a"})
 	removal := harness.WantReply("DELETE", harness.MembershipURL(n.Base, fmt.Sprintf("%0100d", 0), "a"), "", http.StatusOK, "deleted")
 	if err := errors.Join(removal, harness.OnEach(c.Nodes, wantCount)); err != nil {
 		t.Error(err)

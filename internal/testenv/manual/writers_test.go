@@ -71,6 +71,7 @@ func TestWriters(t *testing.T) {
 		{name: "by time", options: clientOptions{Interval: 0.05}, script: "add @ s\nawait @\n"},
 		{name: "by size", script: numbered(1, 10_000, "add @# s\n") + "await @1\nclose Infinity\n"},
 		{name: "at the exit", options: clientOptions{Interval: 0.5}, script: "add @ s\n", check: sizes(1)},
+		{name: "retries at the exit", options: clientOptions{Interval: 0.5}, proxy: handlers{after(slow, hangUp), pass}, script: "add @ s\n", check: sizes(1, 1)},
 		{name: "at process.exit", only: "js", script: "add u1 @\nexit\n", prints: "u1 not-applied -\n", check: sizes()},
 		{name: "a fork", only: "python", script: "add u1 @\ncount @\nadd u2 @\nfork\nadd u3 @\n", prints: "count 1\n", check: sizes(1, 1, 1)},
 		{name: "folds", options: clientOptions{RecordsMax: 10, Drop: true}, script: strings.Repeat("add u1 @\nadd u2 @\n", 500) + "count @\n", prints: "count 2\n", check: sizes(2)},
