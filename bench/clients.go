@@ -38,7 +38,7 @@ func (c *clientsCommand) define(flags *flag.FlagSet) {
 	flags.StringVar(&c.against, "against", "", "the `directory` of another checkout, whose clients are measured in the same way")
 	flags.StringVar(&c.python, "python", "/usr/bin/python3", "a Python `program` that has redis-py")
 	flags.IntVar(&c.runs, "runs", 5, "turns of each measurement; the medians are printed")
-	flags.IntVar(&c.lookups, "lookups", 20_000, "lookups in a turn")
+	flags.IntVar(&c.lookups, "lookups", 10_000, "lookups in a turn")
 	flags.IntVar(&c.records, "records", 500_000, "records in a writer's turn")
 }
 

@@ -293,14 +293,13 @@ const PAUSE_SECONDS_MAX = 5; // one node may ask for more, while another is back
 const FIRST_ATTEMPT_SECONDS = 1; // for which a record may wait for its first attempt, however short retryFor is
 const TICK_SECONDS = 0.1; // how often a writer that pauses looks for new removals, and for records to give up
 const NO_ROOM = ["memory-full", "disk-full"]; // the codes that refuse additions while removals go on
+const RESOLVED = Promise.resolve();
 const APPLIED = ["created", "renewed", "unchanged", "expired", "deleted", "absent"]; // the counts of a bulk reply
 
 /**
  * A record that a writer holds.
  * @typedef {object} Entry
  * @property {string} line
- * @property {string} user
- * @property {string} segment
  * @property {boolean} isRemoval
  * @property {number} taken when it was taken, or last repeated
  * @property {boolean} unknown it may have been applied
@@ -375,7 +374,7 @@ export class Writer {
   }
 
   /** @param {Change} record */
-  async #write(record) {
+  #write(record) {
     const held = this.#backlog.held;
     const kind = record.remove ? 1 : 0;
     const before = held[kind];
@@ -384,8 +383,13 @@ export class Writer {
     } catch (error) {
       this.#backlog.report(record, error instanceof HeadcountError ? error : new HeadcountError(String(error), false));
     }
-    if (held[kind] === before) return; // it has failed or was folded, and needs no room
-    while (held[kind] > this.#recordsMax) await this.#backlog.nextRelease();
+    const needsRoom = held[kind] > before && held[kind] > this.#recordsMax; // not if it has failed or was folded
+    return needsRoom ? this.#awaitRoom(kind) : RESOLVED;
+  }
+
+  /** @param {number} kind */
+  async #awaitRoom(kind) {
+    while (this.#backlog.held[kind] > this.#recordsMax) await this.#backlog.nextRelease();
   }
 
   /**
@@ -398,30 +402,11 @@ export class Writer {
     if (line.length > NAME_LENGTH_MAX && Object.values(record).some((value) => String(value).length > NAME_LENGTH_MAX)) {
       throw new HeadcountError("a value of the record is longer than 128 characters", false);
     }
-    const entry = { line, user: record.ID, segment: record.segment, isRemoval: record.remove === true, taken: now(), unknown: false };
-    if (this.#backlog.fold(entry)) return;
-    if (this.#backlog.held[Number(entry.isRemoval)] >= (this.#dropWhenFull ? 1 : 2) * this.#recordsMax) {
+    if (this.#backlog.fold(record, line)) return;
+    if (this.#backlog.held[record.remove ? 1 : 0] >= (this.#dropWhenFull ? 1 : 2) * this.#recordsMax) {
       throw new HeadcountError("dropped, because the writer is full", false, "dropped");
     }
-    this.#backlog.put(entry, record.order !== undefined);
-  }
-}
-
-/** Has at most one record of each membership. */
-class Memberships {
-  /** @type {Map<string, Map<string, Entry>>} */
-  #bySegment = new Map();
-
-  /** @param {Entry} like */
-  get(like) {
-    return this.#bySegment.get(like.segment)?.get(like.user);
-  }
-
-  /** @param {Entry} entry */
-  set(entry) {
-    const byUser = this.#bySegment.get(entry.segment);
-    if (byUser) byUser.set(entry.user, entry);
-    else this.#bySegment.set(entry.segment, new Map([[entry.user, entry]]));
+    this.#backlog.put(record, line);
   }
 }
 
@@ -477,8 +462,8 @@ class Backlog {
 
   /** @type {Batch | undefined} takes further records */
   #open;
-  /** The last record of each membership in the open batch. */
-  #latest = new Memberships();
+  /** @type {Map<string, Map<string, Entry>>} the last record of each membership in the open batch, by segment and user */
+  #latest = new Map();
   /** @type {ReturnType<typeof setTimeout> | undefined} runs until the open batch is due */
   #timer;
   /** @type {(() => void)[]} wait for room */
@@ -503,20 +488,23 @@ class Backlog {
 
   /**
    * Says whether the last record of the same membership stands for this one too.
-   * @param {Entry} entry
+   * @param {Change} record
+   * @param {string} line
    */
-  fold(entry) {
-    const last = this.#latest.get(entry);
-    if (last?.line !== entry.line) return false;
-    last.taken = entry.taken;
+  fold(record, line) {
+    const last = this.#latest.get(record.segment)?.get(record.ID);
+    if (last?.line !== line) return false;
+    last.taken = now();
     return true;
   }
 
   /**
-   * @param {Entry} entry
-   * @param {boolean} isOrdered
+   * @param {Change} record
+   * @param {string} line
    */
-  put(entry, isOrdered) {
+  put(record, line) {
+    const entry = { line, isRemoval: record.remove === true, taken: now(), unknown: false };
+    const isOrdered = record.order !== undefined;
     if (this.#open && (this.#open.isOrdered !== isOrdered || this.#open.length + entry.line.length >= BATCH_LENGTH_MAX)) this.#seal();
     if (!this.#open) {
       this.#open = new Batch(isOrdered, entry.taken + this.#interval);
@@ -528,7 +516,8 @@ class Backlog {
     }
     this.#open.entries.push(entry);
     this.#open.length += entry.line.length + 1;
-    this.#latest.set(entry);
+    if (!this.#latest.has(record.segment)) this.#latest.set(record.segment, new Map());
+    this.#latest.get(record.segment)?.set(record.ID, entry);
     this.held[Number(entry.isRemoval)]++;
     if (this.#open.entries.length >= this.#batchMax) this.#seal();
   }
@@ -559,7 +548,7 @@ class Backlog {
   #seal() {
     if (!this.#open) return;
     clearTimeout(this.#timer);
-    this.#latest = new Memberships();
+    this.#latest = new Map();
     this.#open.due = Math.min(this.#open.due, now());
     this.sealed.push(this.#open);
     this.#open = undefined;
@@ -572,14 +561,16 @@ class Backlog {
    * @param {Attempt} refusal
    */
   putRemovalsFirst(refusal) {
-    if (this.#open?.has(true)) this.#seal();
-    const removed = new Memberships();
+    if (this.held[1] === 0) return;
+    this.#seal();
+    const removed = new Set();
     for (const batch of [...this.sealed].reverse()) {
       /** @type {Entry[]} */
       const overtaken = [];
       for (const entry of [...batch.entries].reverse()) {
-        if (entry.isRemoval) removed.set(entry);
-        else if (removed.get(entry)) overtaken.push(entry);
+        const membership = entry.line.split(/,"(?:expiresIn|remove|order)":|}$/, 1)[0]; // the line begins with the names
+        if (entry.isRemoval) removed.add(membership);
+        else if (removed.has(membership)) overtaken.push(entry);
       }
       this.fail(batch, overtaken.reverse(), refusal.detail, refusal.code);
       if (batch.has(true)) {

@@ -609,8 +609,9 @@ class _Sender:
 
         An addition that would then undo its removal is given up.
         """
-        if self.open and True in self.open.kinds():
-            self.seal()
+        if not self.inbox.held[True]:
+            return []
+        self.seal()
         taken: list[_Batch] = []
         removed: set[str] = set()
         for batch in reversed([refused, *self.sealed]):
