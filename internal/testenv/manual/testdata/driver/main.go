@@ -50,7 +50,7 @@ func main() {
 		Interval: seconds(string(o.Interval)), RecordsMax: o.RecordsMax, DropWhenFull: o.Drop, RetryFor: seconds(string(o.RetryFor)),
 	})
 	check(err)
-	for line := range strings.SplitSeq(strings.TrimSpace(string(script)), "\n") {
+	for _, line := range strings.Split(strings.TrimSpace(string(script)), "\n") {
 		words := append(strings.Fields(line), "", "", "")
 		d.follow(context.Background(), words[0], words[1:])
 	}
