@@ -244,7 +244,6 @@ _CHUNK_RECORDS_MAX = 500  # a node takes or refuses so many as a whole
 _LATE_SECONDS_DEFAULT = 25  # for which an attempt that was given up may still take effect
 _PAUSE_SECONDS_MAX = 5  # one node may ask for more, while another is back sooner
 _FIRST_ATTEMPT_SECONDS = 1  # for which a record may wait for its first attempt, however short retry_for is
-_CLOSE_AT_EXIT_SECONDS = 20  # Gunicorn and Kubernetes kill after 30
 _WAITING_RETRY_SECONDS = 2  # the most of retry_for, where the caller waits for each record
 _WAITING_FULL_SECONDS = 10  # for which such a writer then counts as full, so that an outage does not hold up every page
 _NO_ROOM = {"memory-full", "disk-full"}  # the codes that refuse additions while removals go on
@@ -749,6 +748,10 @@ def _drain(queue: deque[_T]) -> list[_T]:
 
 # Servers, and the end of a process
 
+_CLOSE_AT_EXIT_SECONDS = 30
+_CLOSE_IN_SERVER_SECONDS = 20  # Gunicorn and Kubernetes kill a server after 30, before its writers could report
+_SERVERS = {"gunicorn", "uvicorn", "uwsgi"}
+
 _uwsgi: Any = sys.modules.get("uwsgi")  # that server provides the module
 _writers: weakref.WeakSet[Writer] = weakref.WeakSet()
 _unclosed: set[_Inbox] = set()
@@ -821,8 +824,9 @@ def _close_all() -> None:
 
 def _close_unclosed() -> None:
     inboxes = [inbox for inbox in list(_unclosed) if inbox.pid == os.getpid()]
+    is_server = any(name in sys.modules for name in _SERVERS)
     for inbox in inboxes:
-        inbox.close(_CLOSE_AT_EXIT_SECONDS)
+        inbox.close(_CLOSE_IN_SERVER_SECONDS if is_server else _CLOSE_AT_EXIT_SECONDS)
     for inbox in inboxes:
         inbox.await_end()
 

@@ -39,6 +39,7 @@ func TestWritersOutlastAKilledLeaderAndAFrozenNode(t *testing.T) {
 			script.WriteString("sleep 0.05\n")
 		}
 	}
+	script.WriteString("close 150\n")
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	var names []string
@@ -172,7 +173,7 @@ func TestWritersSlowDownUnderOverload(t *testing.T) {
 			fmt.Fprintf(&script, "add @%d s\n", i)
 		}
 	}
-	script.WriteString("close 150\n") // at its exit, the Python program would wait only 20 seconds
+	script.WriteString("close 150\n") // at its exit, the Python program would wait only 30 seconds
 	var writing sync.WaitGroup
 	defer writing.Wait()
 	for _, d := range drivers {

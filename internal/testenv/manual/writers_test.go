@@ -132,12 +132,12 @@ func TestWriters(t *testing.T) {
 		},
 		{
 			name: "sends nothing late beside a repeated record", options: clientOptions{RetryFor: 2, Interval: 0.05}, proxy: handlers{slow, pass},
-			script: "add u1 @\nsleep 0.3\nadd often @\nadd once @\n" + strings.Repeat("sleep 0.5\nadd often @\n", 7) + "count @\n",
+			script: "add u1 @\nsleep 0.5\nadd often @\nadd once @\n" + strings.Repeat("sleep 0.5\nadd often @\n", 5) + "count @\n",
 			prints: "once not-applied -\ncount 2\n", check: sizes(1, 1),
 		},
 		{
 			name: "gives each record its own time", options: clientOptions{RetryFor: 3, Interval: 0.05}, proxy: handlers{slow, pass},
-			script: "add u1 @\nsleep 0.3\nadd u2 @\nsleep 3\nadd u3 @\ncount @\n", prints: "u2 not-applied -\ncount 2\n", check: sizes(1, 1),
+			script: "add u1 @\nsleep 0.5\nadd u2 @\nsleep 3\nadd u3 @\ncount @\n", prints: "u2 not-applied -\ncount 2\n", check: sizes(1, 1),
 		},
 
 		{
