@@ -56,7 +56,8 @@ func TestBulkOverload(t *testing.T) {
 	}
 	imported := harness.Command(t, "import", "--url", n.Base, "--segment", "imported", "--expires-in", "1d", harness.WriteInput(t, "users.txt", users.String()))
 	imported.Want(t, 0, "")
-	if said := fmt.Sprint(imported); strings.Contains(said, "unknown") {
+	said := strings.ReplaceAll(fmt.Sprint(imported), " 0 have an unknown outcome", "") // of a refusal at the first chunk
+	if strings.Contains(said, "unknown") {
 		t.Errorf("the import has met an unknown outcome: %s", said)
 	}
 
