@@ -31,12 +31,12 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 SLOWEST = ./systemtest ./pgsink ./internal/testenv/manual ./api ./cli ./node
 
 # The tests of bench and of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
-SEQUENTIAL = api/internal/bulk|config|deploy|fsm/internal/.*|internal/(record|testenv/(apicheck|population))|tools/internal/(columnar|spool|workbook)
+SEQUENTIAL = api/internal/bulk|deploy|fsm/internal/.*|internal/(config|record|testenv/(apicheck|population))|tools/(columnar|spool|workbook)
 RACE_UNIT_full = ./node $$($(GO) list ./... | grep -Ev '^headcount/(bench|systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
 
 # What the goroutines of a running node share. The slowest begin first.
-RACE_UNIT_short = ./node ./pgsink ./raftgroup/... ./fsm ./api ./api/fastpath ./transport ./cluster ./node/internal/... ./internal/pg/feed \
-	./internal/pg/memberlists ./internal/pg/pgurl ./internal/pg/webhook ./internal/pg/compare ./internal/wait ./pgsink/internal/...
+RACE_UNIT_short = ./node ./pgsink ./raftgroup/... ./fsm ./api ./api/fastpath ./transport ./cluster ./node/internal/... ./pg/feed \
+	./pg/memberlists ./pg/pgurl ./pg/webhook ./pg/compare ./internal/wait ./pgsink/internal/...
 
 # Each set of flags has every package compiled anew, which takes minutes. So these targets share those of
 # build, which the tutorial runs, and only test-all pays for default.pgo and for what debuggers need.

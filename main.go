@@ -9,15 +9,16 @@ import (
 	"syscall"
 
 	"headcount/cli"
+	"headcount/internal/timerslack"
 )
 
-// main begins in the process's first thread: see slackenTimers.
+// main begins in the process's first thread: see timerslack.Raise.
 func init() { runtime.LockOSThread() }
 
 func main() {
 	serves := len(os.Args) > 1 && os.Args[1] == "serve"
 	if serves {
-		slackenTimers()
+		timerslack.Raise()
 		signal.Ignore(syscall.SIGPIPE) // or a node would end with whoever reads its log
 	}
 	runtime.UnlockOSThread()

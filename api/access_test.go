@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/access"
+	"headcount/internal/access"
 )
 
 // withTokens gives a server a token of each role, and one with all roles for titles that begin with ads-. It

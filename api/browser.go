@@ -9,8 +9,8 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/access"
 	"headcount/api/internal/problem"
+	"headcount/internal/access"
 )
 
 // admitBrowser refuses cross-site requests from browsers, reads included. It allows the pages of [Policy.Origins] through CORS.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/access"
+	"headcount/internal/access"
 )
 
 // setCaching tells caches what they may do with the reply, once that is complete.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/pg/compare"
+	"headcount/pg/compare"
 )
 
 // Census gives the cursors back as its indexes.

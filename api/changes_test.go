@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
-	"headcount/internal/pg/feed"
+	"headcount/internal/access"
 	"headcount/node"
+	"headcount/pg/feed"
 )
 
 // The town always watches ads-1 and news. The feed itself is tested with PostgreSQL, in systemtest.

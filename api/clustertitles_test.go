@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/access"
-	"headcount/config"
+	"headcount/internal/access"
+	"headcount/internal/config"
 	"headcount/node"
 )
 

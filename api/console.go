@@ -3,8 +3,8 @@ package api
 import (
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/console"
 	"headcount/api/internal/representation"
-	"headcount/console"
 )
 
 // getConsole answers with the console or one of its files. They hold nothing of the cluster.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"headcount/internal/pg/memberlists"
+	"headcount/pg/memberlists"
 )
 
 func (t *town) Quarantined(context.Context) ([]memberlists.Quarantined, error) {

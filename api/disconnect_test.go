@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"headcount/api/internal/problem"
-	"headcount/internal/pg/feed"
 	"headcount/node"
+	"headcount/pg/feed"
 )
 
 // The work for a client ends when the client disconnects, also where fasthttp counts

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/memberlists"
 	"headcount/node"
+	"headcount/pg/memberlists"
 )
 
 // Erase does not know what has ended, like a cluster that is being upgraded.

@@ -6,13 +6,13 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/access"
 	"headcount/api/fastpath"
 	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
+	"headcount/internal/access"
 	"headcount/internal/failpoint"
 	"headcount/internal/record"
 	"headcount/node"

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/access"
 	"headcount/api/internal/bulk"
+	"headcount/internal/access"
 	"headcount/node"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
-	"headcount/internal/pg/memberlists"
+	"headcount/internal/access"
 	"headcount/node"
+	"headcount/pg/memberlists"
 )
 
 // ListMembers gives pages only. Downloads are tested with PostgreSQL, in systemtest.

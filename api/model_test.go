@@ -17,9 +17,9 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/pg/feed"
 	"headcount/internal/saved"
 	"headcount/node"
+	"headcount/pg/feed"
 )
 
 // town is a service that is a plain map of memberships: what a cluster looks like

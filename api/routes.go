@@ -8,9 +8,9 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"headcount/access"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
+	"headcount/internal/access"
 )
 
 // route is one line of the API: a method and a path, and what answers them. HEAD is

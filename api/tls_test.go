@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
-	"headcount/secure"
+	"headcount/internal/access"
+	"headcount/internal/secure"
 )
 
 // servedTLS is a server whose port takes TLS and plain text, and asks for the certificates of clients.

@@ -5,7 +5,6 @@ import (
 	"io"
 	"time"
 
-	"headcount/access"
 	"headcount/api/internal/body"
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
@@ -13,6 +12,7 @@ import (
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
+	"headcount/internal/access"
 	"headcount/internal/record"
 )
 

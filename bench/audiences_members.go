@@ -15,7 +15,7 @@ import (
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/testenv/population"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 const (

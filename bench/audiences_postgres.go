@@ -18,7 +18,7 @@ import (
 	"headcount/bench/local"
 	"headcount/internal/audience"
 	"headcount/internal/testenv/population"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 	"headcount/pgsink"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"headcount/bench/local"
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 // A real cluster with a real PostgreSQL, whose leader is killed meanwhile.

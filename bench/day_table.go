@@ -14,7 +14,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/internal/testenv/population"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 const (

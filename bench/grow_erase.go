@@ -16,7 +16,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/client"
 	"headcount/internal/testenv/population"
-	"headcount/tools"
+	"headcount/tools/importer"
 )
 
 // measureErasure erases a third of the users from a file, and kills a leader halfway. For comparison, it first erases
@@ -92,7 +92,7 @@ func (c *growCommand) eraseFile(ctx context.Context, w *watched, path string, le
 	printed, err := command.Output()
 	took := time.Since(began)
 	stop()
-	var receipt tools.Receipt
+	var receipt importer.Receipt
 	if err := errors.Join(err, <-killed, json.Unmarshal(printed, &receipt)); err != nil {
 		return 0, fmt.Errorf("erase: %w", err)
 	}

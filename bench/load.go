@@ -14,7 +14,7 @@ import (
 	"headcount/bench/internal/peers"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // loadCommand measures a cluster, beside handlers that do nothing or by turns with another.
@@ -169,7 +169,7 @@ func (c *loadCommand) measure(ctx context.Context, name string, number int, foun
 		if err != nil {
 			return err
 		}
-		var as tools.Credentials
+		var as dial.Credentials
 		if c.cluster.nodes.Secure == "tls" {
 			as = service.As
 		}

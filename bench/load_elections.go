@@ -6,7 +6,7 @@ import (
 
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // leaders is who leads in a cluster at one moment.
@@ -15,7 +15,7 @@ type leaders struct {
 	shards  map[int]client.ShardStatus // by the node that knows the latest term
 }
 
-func askLeaders(ctx context.Context, as tools.Credentials, addresses []string) (leaders, error) {
+func askLeaders(ctx context.Context, as dial.Credentials, addresses []string) (leaders, error) {
 	found := leaders{shards: map[int]client.ShardStatus{}}
 	for _, address := range addresses {
 		node, err := as.Dial(local.URL(address), client.Options{RetriesMax: 3})

@@ -20,7 +20,7 @@ import (
 	"headcount/bench/internal/peers"
 	"headcount/client/clienttest"
 	"headcount/internal/testenv"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // benchLoad runs a load for 300 ms over 8 connections.
@@ -275,7 +275,7 @@ func TestCountsAreMeasuredBesideRepliesOfTheirSize(t *testing.T) {
 	if exit != exitGood || others.Load() > 0 || !strings.Contains(printed, "GET /segments/count") {
 		t.Fatalf("exit status %d, %d other requests:\n%s", exit, others.Load(), printed)
 	}
-	empty, err := peers.StartEmpty(t.Context(), tools.Credentials{}, testPort, 1, len(body), "")
+	empty, err := peers.StartEmpty(t.Context(), dial.Credentials{}, testPort, 1, len(body), "")
 	if err != nil {
 		t.Fatal(err)
 	}

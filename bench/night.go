@@ -22,7 +22,7 @@ import (
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/testenv/population"
-	"headcount/tools"
+	"headcount/tools/verify"
 )
 
 const (
@@ -90,7 +90,7 @@ func (r *nightRun) run(ctx context.Context, name string, steps []string, found *
 		}
 	}
 	r.statePeaks(name + "'s night")
-	return tools.Verify(ctx, tools.VerifyOptions{URL: r.cluster.URLs()[0], DSN: r.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: found.Progress})
+	return verify.Run(ctx, verify.Options{URL: r.cluster.URLs()[0], DSN: r.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: found.Progress})
 }
 
 func (r *nightRun) step(ctx context.Context, step string) error {

@@ -16,7 +16,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // The bounds of the options.
@@ -138,7 +138,7 @@ func validatePopulation(name string, scale float64) error {
 // start returns the cluster at the URLs, or starts one.
 func (c *clusterOptions) start(ctx context.Context) (s *drive.Service, addresses []string, err error) {
 	if len(c.addresses) > 0 {
-		return &drive.Service{As: tools.EnvironmentCredentials(), Open: drive.OpenHTTP(c.addresses), Stop: func() error { return nil }}, c.addresses, nil
+		return &drive.Service{As: dial.FromEnvironment(), Open: drive.OpenHTTP(c.addresses), Stop: func() error { return nil }}, c.addresses, nil
 	}
 	return drive.StartCluster(ctx, c.nodes)
 }
@@ -149,7 +149,7 @@ func (c *clusterOptions) tidy(ctx context.Context, w drive.Workload, errs io.Wri
 	if c.urls == "" || c.keep {
 		return
 	}
-	headcount, err := tools.EnvironmentCredentials().Dial(c.urls, client.Options{RetriesMax: 3})
+	headcount, err := dial.FromEnvironment().Dial(c.urls, client.Options{RetriesMax: 3})
 	if err == nil {
 		defer headcount.Close()
 	}

@@ -9,7 +9,7 @@ import (
 
 	"headcount/bench/internal/drive"
 	"headcount/client"
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 // addClusterJobs has one cluster take three kinds of turn. Each sets the step that it needs.

@@ -13,7 +13,7 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/tools"
+	"headcount/tools/verify"
 )
 
 const (
@@ -253,7 +253,7 @@ func (w *watched) check(ctx context.Context) error {
 		return nil
 	}
 	began := time.Now()
-	err := tools.Verify(ctx, tools.VerifyOptions{URL: w.cluster.URLs()[0], DSN: w.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: w.found.Progress})
+	err := verify.Run(ctx, verify.Options{URL: w.cluster.URLs()[0], DSN: w.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: w.found.Progress})
 	if err != nil {
 		return fmt.Errorf("verify: %w", err)
 	}

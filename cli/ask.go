@@ -13,7 +13,8 @@ import (
 	"headcount/client"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
-	"headcount/tools"
+	"headcount/tools/dial"
+	"headcount/tools/resize"
 )
 
 // changeTimeout is for joining and leaving: a node with much to hand over takes a while.
@@ -22,7 +23,7 @@ const changeTimeout = time.Minute
 // ask returns a command that sends one request to the cluster and prints what do returns.
 func ask(use, short string, o client.Options, do func(ctx context.Context, headcount *client.Client, args []string) (any, error)) *cobra.Command {
 	var url string
-	var as tools.Credentials
+	var as dial.Credentials
 	c := &cobra.Command{
 		Use: use, Short: short,
 		RunE: func(c *cobra.Command, args []string) error {
@@ -111,9 +112,9 @@ func joinCommand() (c *cobra.Command) {
 	c = ask("join NODE ADDRESS", "add a node to the cluster, by its ID and peer address, and wait until it has its shards", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			if old != "" {
-				return "replaced", tools.ReplaceNode(ctx, headcount, old, args[0], args[1], c.ErrOrStderr())
+				return "replaced", resize.ReplaceNode(ctx, headcount, old, args[0], args[1], c.ErrOrStderr())
 			}
-			return "joined", tools.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
+			return "joined", resize.Join(ctx, headcount, args[0], args[1], c.ErrOrStderr())
 		})
 	c.Flags().StringVar(&old, "replace", "", "`ID` of an existing node that the new node replaces: the old node leaves, and no shard is split")
 	return c
@@ -123,7 +124,7 @@ func leaveCommand() (c *cobra.Command) {
 	var force bool
 	c = ask("leave NODE", "remove a node from the cluster, by its ID, and wait until it has left", client.Options{AttemptTimeout: changeTimeout},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			return "left", tools.Leave(ctx, headcount, args[0], force, c.ErrOrStderr())
+			return "left", resize.Leave(ctx, headcount, args[0], force, c.ErrOrStderr())
 		})
 	c.Flags().BoolVar(&force, "force", false, "remove a node that does not answer; use this only if the node will never come back with its data")
 	return c
@@ -136,7 +137,7 @@ func drainCommand() *cobra.Command {
 			if patience < 0 {
 				return nil, wrongUsage("--wait is negative: write it like 30s")
 			}
-			return "drained: " + args[0] + " leads nothing; stop it only while /readyz/full passes", tools.Drain(ctx, headcount, args[0], patience)
+			return "drained: " + args[0] + " leads nothing; stop it only while /readyz/full passes", resize.Drain(ctx, headcount, args[0], patience)
 		})
 	c.Long = c.Short + "\n\nThe node keeps its replicas, and still votes in elections. It stays drained, also after a restart,\nuntil you run headcount undrain."
 	c.Flags().DurationVar(&patience, "wait", 30*time.Second, "fail if the node is still a leader after this long; the node then stays marked as drained")
@@ -159,6 +160,6 @@ func splitCommand() (c *cobra.Command) {
 					return nil, wrongUsage("TOTAL is %q: write how many shards the cluster is to have", args[0])
 				}
 			}
-			return tools.Split(ctx, headcount, total, c.ErrOrStderr())
+			return resize.Split(ctx, headcount, total, c.ErrOrStderr())
 		})
 }

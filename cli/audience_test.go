@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/testenv"
 )
 

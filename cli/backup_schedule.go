@@ -11,11 +11,11 @@ import (
 
 	"github.com/VictoriaMetrics/metrics"
 
-	"headcount/access"
-	"headcount/backup"
 	"headcount/cli/internal/retention"
+	"headcount/internal/access"
 	"headcount/internal/finding"
 	"headcount/node"
+	"headcount/node/backup"
 )
 
 // backupRetry is how long after a failure the next backup is tried, if none is due earlier.

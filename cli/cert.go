@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/config"
+	"headcount/internal/config"
+	"headcount/internal/secure"
 	"headcount/internal/timeparse"
-	"headcount/secure"
 )
 
 func certCommand() *cobra.Command {

@@ -11,7 +11,7 @@ import (
 
 	"headcount/cli/internal/limits"
 	"headcount/cli/internal/retention"
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/resource"
 	"headcount/pgsink"
 )

@@ -4,7 +4,7 @@ import (
 	"os"
 	"testing"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func TestCheckSaysWhatItDidNotTry(t *testing.T) {

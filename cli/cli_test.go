@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func TestWrongCallsSayWhatToDo(t *testing.T) {

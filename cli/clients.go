@@ -12,18 +12,19 @@ import (
 
 	"headcount/client"
 	"headcount/pgsink"
-	"headcount/tools"
+	"headcount/tools/dial"
+	"headcount/tools/seed"
 )
 
 const healthcheckTimeout = 3 * time.Second
 
 func seedCommand() *cobra.Command {
-	var o tools.SeedOptions
+	var o seed.Options
 	c := &cobra.Command{
 		Use: "seed", Short: "fill the cluster with random users, or with demonstration data",
 		RunE: func(c *cobra.Command, _ []string) error {
 			o.Out = c.OutOrStdout()
-			return tools.Seed(c.Context(), o)
+			return seed.Run(c.Context(), o)
 		},
 	}
 	urlFlag(c, &o.URL, &o.As)
@@ -88,7 +89,7 @@ const healthcheckEvery = 500 * time.Millisecond
 func healthcheckCommand() *cobra.Command {
 	var url string
 	var wait time.Duration
-	var as tools.Credentials
+	var as dial.Credentials
 	c := &cobra.Command{
 		Use: "healthcheck [URL]", Short: "send a GET request to a URL, and exit with 0 if the response has status 200",
 		RunE: func(c *cobra.Command, args []string) error {
@@ -109,7 +110,7 @@ func healthcheckCommand() *cobra.Command {
 	return c
 }
 
-func healthcheck(ctx context.Context, url string, as tools.Credentials, out io.Writer) error {
+func healthcheck(ctx context.Context, url string, as dial.Credentials, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, healthcheckTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
@@ -117,7 +118,7 @@ func healthcheck(ctx context.Context, url string, as tools.Credentials, out io.W
 		return wrongUsage("%v", err)
 	}
 	if request.URL.Scheme == "http" {
-		as = tools.Credentials{} // the environment may name files that are not there yet
+		as = dial.Credentials{} // the environment may name files that are not there yet
 	}
 	trust, err := as.TLS()
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 	"headcount/client"
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 const (
@@ -131,7 +131,7 @@ func fromCluster(list func(ctx context.Context, headcount *client.Client, begun 
 			value, _ := c.Flags().GetString(name) // without it, Dial fails
 			return value
 		}
-		as := tools.Credentials{Token: tools.EnvironmentCredentials().Token, CA: flag("ca"), Cert: flag("cert")}
+		as := dial.Credentials{Token: dial.FromEnvironment().Token, CA: flag("ca"), Cert: flag("cert")}
 		headcount, err := as.Dial(flag("url"), client.Options{})
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp

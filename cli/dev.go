@@ -16,14 +16,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/access"
 	"headcount/cli/internal/supervise"
 	"headcount/client"
-	"headcount/config"
+	"headcount/internal/access"
+	"headcount/internal/config"
 	"headcount/internal/lockfile"
-	"headcount/pglocal"
-	"headcount/secure"
-	"headcount/tools"
+	"headcount/internal/secure"
+	"headcount/pg/pglocal"
+	"headcount/tools/dial"
 )
 
 const (
@@ -119,8 +119,8 @@ func dev(ctx context.Context, o devFlags, out io.Writer) error {
 type devCluster struct {
 	port     int
 	dir      string
-	postgres string            // URL, "" for none
-	as       tools.Credentials // of a cluster with TLS and tokens
+	postgres string           // URL, "" for none
+	as       dial.Credentials // of a cluster with TLS and tokens
 	out      *lineWriter
 }
 
@@ -152,7 +152,7 @@ func (d *devCluster) secure() (sections string, _ error) {
 		return "", fmt.Errorf("the certificates: %w", err)
 	}
 	token, secret := access.NewToken("dev", access.All|access.Members, "")
-	d.as = tools.Credentials{Token: secret, CA: certs.Authority().Cert}
+	d.as = dial.Credentials{Token: secret, CA: certs.Authority().Cert}
 	d.out.printf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%q HEADCOUNT_TOKEN=%s", d.url(0), d.as.CA, secret)
 	return fmt.Sprintf("http:\n  tls: require\nsecurity:\n  certs: %q\n  peer_tls: require\n  tokens:\n    - %s\n", certs, token.Entry()), nil
 }

@@ -7,7 +7,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 // withSettings returns the text of a cluster.yml with the settings of dev --set, and makes sure that a node can read it.

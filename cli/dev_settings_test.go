@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func TestDevTakesAnySetting(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 
 	"headcount/client"
 	"headcount/internal/record"
-	"headcount/tools"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 const suppressUsage = "also ignore new memberships of an erased user for this `length` of time, such as 90d; never means that the suppression never ends"
@@ -117,7 +118,7 @@ headcount import --remove.`
 
 func eraseCommand() *cobra.Command {
 	var (
-		o              tools.EraseOptions
+		o              importer.EraseOptions
 		flags          fileFlags
 		from, suppress string
 		asJSON         bool
@@ -158,7 +159,7 @@ func eraseCommand() *cobra.Command {
 	return c
 }
 
-func eraseFiles(ctx context.Context, o tools.EraseOptions, flags fileFlags, from string, paths []string) (*tools.Receipt, error) {
+func eraseFiles(ctx context.Context, o importer.EraseOptions, flags fileFlags, from string, paths []string) (*importer.Receipt, error) {
 	if !isFileFormat(from) {
 		return nil, wrongUsage("--from %q: say csv, xlsx, parquet, ndjson or copy, or leave it out", from)
 	}
@@ -170,7 +171,7 @@ func eraseFiles(ctx context.Context, o tools.EraseOptions, flags fileFlags, from
 		return nil, wrongUsage("--columns %q: name only the column with the IDs, because the users are erased from all segments", flags.columns)
 	}
 	like.IDsOnly = true
-	files, err := tools.OpenFiles(ctx, paths, *like)
+	files, err := source.OpenFiles(ctx, paths, *like)
 	if err != nil {
 		return nil, err
 	}
@@ -182,5 +183,5 @@ func eraseFiles(ctx context.Context, o tools.EraseOptions, flags fileFlags, from
 		return nil, err
 	}
 	o.From, o.File = files, files.Only()
-	return tools.Erase(ctx, o)
+	return importer.Erase(ctx, o)
 }

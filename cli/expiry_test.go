@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/config"
-	"headcount/secure"
+	"headcount/internal/config"
+	"headcount/internal/secure"
 )
 
 const day = 24 * time.Hour

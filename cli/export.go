@@ -13,7 +13,7 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/s3"
-	"headcount/tools"
+	"headcount/tools/export"
 )
 
 const exportHelp = `With --segment, --audience or --saved, the command writes one line for each user, which import --segment can read.
@@ -22,7 +22,7 @@ erased and excluded users are left out. It therefore needs --url too, and a toke
 
 func exportCommand() *cobra.Command {
 	var (
-		o                          tools.AudienceExportOptions
+		o                          export.AudienceOptions
 		format                     string
 		segments, audiences, saved []string
 		asJSON                     bool
@@ -62,7 +62,7 @@ func exportCommand() *cobra.Command {
 					return fmt.Errorf("nothing was exported: %w", err)
 				}
 			}
-			return export(c.Context(), o)
+			return runExport(c.Context(), o)
 		},
 	}
 	c.Long = c.Short + "\n\n" + exportHelp
@@ -82,27 +82,27 @@ func exportCommand() *cobra.Command {
 	return c
 }
 
-func export(ctx context.Context, o tools.AudienceExportOptions) error {
+func runExport(ctx context.Context, o export.AudienceOptions) error {
 	switch {
 	case s3.IsURL(o.Path):
 		var summary strings.Builder // is true only once the upload is complete
 		url, out := o.Path, o.Out
 		err := s3.Replace(ctx, url, func(object io.Writer) error {
 			o.Path, o.To, o.Out = "", object, &summary
-			return export(ctx, o)
+			return runExport(ctx, o)
 		})
 		if err == nil {
 			fmt.Fprint(out, &summary)
 		}
 		return err
 	case o.Expression == "":
-		return tools.Export(ctx, o.ExportOptions)
+		return export.Memberships(ctx, o.Options)
 	}
-	return tools.ExportAudience(ctx, o)
+	return export.Audience(ctx, o)
 }
 
 // savedExpression returns the expression of a saved audience. It never returns an empty expression, which would export everybody.
-func savedExpression(ctx context.Context, o tools.AudienceExportOptions, name string) (string, error) {
+func savedExpression(ctx context.Context, o export.AudienceOptions, name string) (string, error) {
 	headcount, err := o.As.Dial(o.URL, client.Options{})
 	if err != nil {
 		return "", err

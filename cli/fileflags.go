@@ -13,7 +13,7 @@ import (
 	"headcount/client"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
-	"headcount/tools"
+	"headcount/tools/source"
 )
 
 // fileFlags are the flags of import that say how a file is read. With the zero value, everything is detected from the file.
@@ -23,7 +23,7 @@ type fileFlags struct {
 	separators, escapes           string
 	expiryUnit, capExpiry         string
 	sheet, orderBy, removeIf      string
-	where                         []tools.Condition
+	where                         []source.Condition
 	lowerCase, verbatim, remove   bool
 	allRecords                    bool
 }
@@ -66,7 +66,7 @@ func (r *fileFlags) defineReading(f *pflag.FlagSet) {
 func (r *fileFlags) addCondition(text string) error {
 	column, value, found := strings.Cut(text, "=")
 	column, not := strings.CutSuffix(column, "!")
-	c := tools.Condition{Column: strings.TrimSpace(column), Value: strings.TrimSpace(value), Not: not}
+	c := source.Condition{Column: strings.TrimSpace(column), Value: strings.TrimSpace(value), Not: not}
 	if !found || c.Column == "" || c.Column == "-" || strings.IndexAny(c.Value, `='"`) == 0 { // as SQL and JavaScript would have it
 		return errors.New("write it like status=active or 'status!=unsubscribed', with one = and no quotes around the value alone")
 	}
@@ -75,9 +75,9 @@ func (r *fileFlags) addCondition(text string) error {
 }
 
 // source returns the options by which each file is read.
-func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error) {
-	s := &tools.File{Format: tools.Format(from), Escapes: tools.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(tools.Notes)}
-	s.Values = tools.Values{Instants: timeparse.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
+func (r *fileFlags) source(from string, zone *time.Location) (*source.File, error) {
+	s := &source.File{Format: source.Format(from), Escapes: source.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(source.Notes)}
+	s.Values = source.Values{Instants: timeparse.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
 	s.AllRecords = r.allRecords
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
@@ -88,7 +88,7 @@ func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error
 		s.Header = strings.Split(r.header, ",")
 	}
 	switch s.Escapes {
-	case tools.AnyEscapes, tools.NoEscapes, tools.MySQLEscapes, tools.SparkEscapes, tools.SnowflakeEscapes:
+	case source.AnyEscapes, source.NoEscapes, source.MySQLEscapes, source.SparkEscapes, source.SnowflakeEscapes:
 	default:
 		return nil, wrongUsage("--escapes %q: say mysql, spark, snowflake or none", r.escapes)
 	}
@@ -103,14 +103,14 @@ func (r *fileFlags) source(from string, zone *time.Location) (*tools.File, error
 }
 
 // removals sets which records end their memberships.
-func (r *fileFlags) removals(s *tools.File) error {
+func (r *fileFlags) removals(s *source.File) error {
 	const removal = 3 // its place in --columns
 	s.Remove = r.remove
 	if r.removeIf == "" {
 		return nil
 	}
 	column, values, hasValues := strings.Cut(r.removeIf, "=")
-	column, s.RemoveIf = strings.TrimSpace(column), new(tools.Removal)
+	column, s.RemoveIf = strings.TrimSpace(column), new(source.Removal)
 	if hasValues {
 		for value := range strings.SplitSeq(values, ",") {
 			s.RemoveIf.Values = append(s.RemoveIf.Values, strings.TrimSpace(value))
@@ -132,7 +132,7 @@ func (r *fileFlags) removals(s *tools.File) error {
 }
 
 // expiries sets how expiries are read.
-func (r *fileFlags) expiries(v *tools.Values) (err error) {
+func (r *fileFlags) expiries(v *source.Values) (err error) {
 	if v.Expiry, err = fromNow("--expires-in", r.expiresIn); err != nil {
 		return err
 	}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 
 	"headcount/internal/finding"
-	"headcount/internal/pg/pglayout"
 	"headcount/node"
+	"headcount/pg/pglayout"
 	"headcount/pgsink"
 )
 

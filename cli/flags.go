@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/timeparse"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 const (
@@ -19,8 +19,8 @@ const (
 )
 
 // credentialFlags defines --ca and --cert. The token comes from the environment alone: others can see arguments.
-func credentialFlags(c *cobra.Command, as *tools.Credentials) {
-	*as = tools.EnvironmentCredentials()
+func credentialFlags(c *cobra.Command, as *dial.Credentials) {
+	*as = dial.FromEnvironment()
 	c.Flags().StringVar(&as.CA, "ca", as.CA, "`file` with the certificate authority that signed the nodes' certificates, or $HEADCOUNT_CA. A token, if needed, is read from $HEADCOUNT_TOKEN")
 	c.Flags().StringVar(&as.Cert, "cert", as.Cert, "`file` NAME.crt with a client certificate, or $HEADCOUNT_CERT. Its key must be in NAME.key in the same directory")
 }
@@ -35,7 +35,7 @@ func lengthOf(flag, text string) (time.Duration, error) {
 }
 
 // urlFlag defines --url, and the flags that go with it.
-func urlFlag(c *cobra.Command, url *string, as *tools.Credentials) {
+func urlFlag(c *cobra.Command, url *string, as *dial.Credentials) {
 	credentialFlags(c, as)
 	value := os.Getenv(urlVariable)
 	if value == "" {

@@ -12,7 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/tools"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 // importFlags are the flags of import that select and describe the source of the memberships.
@@ -34,7 +35,7 @@ const importExample = `  headcount import --dry-run users.csv
 
 func importCommand() *cobra.Command {
 	var (
-		o     tools.ImportOptions
+		o     importer.Options
 		flags importFlags
 	)
 	c := &cobra.Command{
@@ -69,7 +70,7 @@ func importCommand() *cobra.Command {
 	return c
 }
 
-func shrinkFlag(c *cobra.Command, o *tools.ImportOptions, usage string) {
+func shrinkFlag(c *cobra.Command, o *importer.Options, usage string) {
 	c.Flags().Func("max-shrink", usage, func(text string) error {
 		number, found := strings.CutSuffix(text, "%")
 		percent, err := strconv.ParseFloat(number, 64)
@@ -80,7 +81,7 @@ func shrinkFlag(c *cobra.Command, o *tools.ImportOptions, usage string) {
 	})
 }
 
-func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, path []string) error {
+func importUsers(ctx context.Context, o importer.Options, flags importFlags, path []string) error {
 	at, err := flags.zone()
 	if err != nil {
 		return err
@@ -111,13 +112,13 @@ func importUsers(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 		if !reflect.ValueOf(flags.file).IsZero() {
 			return wrongUsage("--from postgres cannot be combined with the flags for files, except --segment: name and convert the columns with --query")
 		}
-		o.From = &tools.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
-		return tools.Import(ctx, o)
+		o.From = &source.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
+		return importer.Run(ctx, o)
 	}
 	return importFiles(ctx, o, flags, at, path)
 }
 
-func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, zone *time.Location, paths []string) error {
+func importFiles(ctx context.Context, o importer.Options, flags importFlags, zone *time.Location, paths []string) error {
 	if !isFileFormat(flags.from) {
 		return wrongUsage("--from %q: say postgres, csv, xlsx, parquet, ndjson or copy, or leave it out", flags.from)
 	}
@@ -128,10 +129,10 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 	if err != nil {
 		return err
 	}
-	var files *tools.Files
+	var files *source.Files
 	o.Segment, like.Stream = like.Segment, o.Stream
-	err = tools.OpenAndImport(ctx, o, func() (_ tools.Source, _ string, err error) {
-		if files, err = tools.OpenFiles(ctx, paths, *like); err != nil {
+	err = importer.OpenAndRun(ctx, o, func() (_ source.Source, _ string, err error) {
+		if files, err = source.OpenFiles(ctx, paths, *like); err != nil {
 			return nil, "", err
 		}
 		return files, files.Only(), checkInputs(files, o)
@@ -143,10 +144,10 @@ func importFiles(ctx context.Context, o tools.ImportOptions, flags importFlags, 
 }
 
 func isFileFormat(from string) bool {
-	return slices.Contains([]tools.Format{tools.AnyFormat, tools.CSV, tools.Workbook, tools.Parquet, tools.JSON, tools.Copy}, tools.Format(from))
+	return slices.Contains([]source.Format{source.AnyFormat, source.CSV, source.Workbook, source.Parquet, source.JSON, source.Copy}, source.Format(from))
 }
 
-func checkInputs(files *tools.Files, o tools.ImportOptions) error {
+func checkInputs(files *source.Files, o importer.Options) error {
 	for _, output := range [...]string{o.Refused, o.State} {
 		if output != "" && files.Covers(output) {
 			return wrongUsage("%s is part of what is to be imported: give --refused and --state other files, outside the imported folders", output)

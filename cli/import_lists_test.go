@@ -219,7 +219,7 @@ func TestTheManualConvertsXandrsFile(t *testing.T) {
 }
 
 func TestImportOfAWorkbook(t *testing.T) {
-	const campaign, cells = "testdata/campaign.xlsx", "../tools/internal/workbook/testdata/xlsxwriter.xlsx"
+	const campaign, cells = "testdata/campaign.xlsx", "../tools/workbook/testdata/xlsxwriter.xlsx"
 	const all = `"ada@example.com" in "vip" until 2027-06-01T00:00:00Z
 "ben@example.com" in "vip" until 2027-06-02T00:00:00Z
 "zoe@example.com" in "Café & bar" until 2027-06-03T00:00:00Z

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/record"
 )
 

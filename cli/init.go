@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/access"
-	"headcount/config"
-	"headcount/secure"
+	"headcount/internal/access"
+	"headcount/internal/config"
+	"headcount/internal/secure"
 )
 
 const initHelp = `It creates DIR, which must not exist, with cluster.yml, a certificate authority, tokens for you and for

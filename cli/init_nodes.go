@@ -15,10 +15,10 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/durable"
 	"headcount/internal/lockfile"
-	"headcount/secure"
+	"headcount/internal/secure"
 )
 
 // packageData is the data directory that the package makes.

@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/config"
-	"headcount/secure"
+	"headcount/internal/config"
+	"headcount/internal/secure"
 )
 
 // internal/testenv/manual runs a cluster from what init writes.

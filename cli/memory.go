@@ -13,7 +13,7 @@ import (
 
 	"headcount/api"
 	"headcount/cli/internal/limits"
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/finding"
 	"headcount/internal/resource"
 	"headcount/internal/wait"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 // likelyMistakes returns a warning for each valid value that was probably meant otherwise.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/testenv"
 )
 

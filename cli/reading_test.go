@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/access"
 	"headcount/client"
+	"headcount/internal/access"
 )
 
 // printed runs a command whose arguments are separated by |, and wants it to succeed.

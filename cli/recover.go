@@ -14,10 +14,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/backup"
 	"headcount/client"
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/node"
+	"headcount/node/backup"
 	"headcount/pgsink"
 )
 

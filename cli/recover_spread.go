@@ -6,8 +6,8 @@ import (
 	"io"
 	"os"
 
-	"headcount/backup"
 	"headcount/node"
+	"headcount/node/backup"
 )
 
 // restoreShare is restore --spread. Other nodes may be running: those that have restored their shards wait for this node, and a

@@ -15,7 +15,7 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/internal/wait"
-	"headcount/tools"
+	"headcount/tools/importer"
 )
 
 func savedCommand() *cobra.Command {
@@ -131,7 +131,7 @@ func savedOfCommand() *cobra.Command {
 }
 
 func savedSyncCommand() *cobra.Command {
-	var o tools.ImportOptions
+	var o importer.Options
 	var title string
 	var every time.Duration
 	c := &cobra.Command{
@@ -145,7 +145,7 @@ func savedSyncCommand() *cobra.Command {
 			}
 			o.Out, o.WaitForCopy = c.OutOrStdout(), every > 0 // so that rounds do not pile up
 			for ctx, first := c.Context(), true; ctx.Err() == nil; first = false {
-				began, err := time.Now(), tools.Sync(ctx, o, args[0], title)
+				began, err := time.Now(), importer.Sync(ctx, o, args[0], title)
 				if problem, ok := errors.AsType[*client.Problem](err); every == 0 || first && ok && problem.Status < http.StatusInternalServerError {
 					return err
 				} else if err != nil && ctx.Err() == nil {

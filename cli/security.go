@@ -11,12 +11,12 @@ import (
 	"strings"
 	"time"
 
-	"headcount/access"
 	"headcount/api"
 	"headcount/cluster"
-	"headcount/config"
+	"headcount/internal/access"
+	"headcount/internal/config"
 	"headcount/internal/finding"
-	"headcount/secure"
+	"headcount/internal/secure"
 )
 
 // encryption is what a node's files say about TLS and gossip's keys.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/access"
 	"headcount/api"
-	"headcount/config"
+	"headcount/internal/access"
+	"headcount/internal/config"
 )
 
 func TestOpenDoorsAreWarnedOf(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"headcount/client"
 	"headcount/cluster"
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func setCommand() (c *cobra.Command) {

@@ -11,7 +11,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // checkResult is an exit status of status --check, by the convention of monitoring plugins. As an error, it has been
@@ -55,7 +55,7 @@ A write that PostgreSQL refuses is quarantined: it is put into a separate table,
 func statusCommand() *cobra.Command {
 	var (
 		url           string
-		as            tools.Credentials
+		as            dial.Credentials
 		asJSON, check bool
 	)
 	c := &cobra.Command{

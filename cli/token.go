@@ -12,9 +12,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/access"
 	"headcount/client"
-	"headcount/config"
+	"headcount/internal/access"
+	"headcount/internal/config"
 )
 
 func tokenCommand() *cobra.Command {

@@ -6,12 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/tools"
+	"headcount/tools/verify"
 )
 
 func verifyCommand() *cobra.Command {
 	var (
-		o      tools.VerifyOptions
+		o      verify.Options
 		asJSON bool
 		zone   func() (*time.Location, error)
 	)
@@ -27,7 +27,7 @@ func verifyCommand() *cobra.Command {
 			if o.Out = c.OutOrStdout(); asJSON {
 				o.Out, o.JSON = c.ErrOrStderr(), o.Out
 			}
-			if err = tools.Verify(c.Context(), o); err != nil && !errors.Is(err, tools.ErrDifferent) {
+			if err = verify.Run(c.Context(), o); err != nil && !errors.Is(err, verify.ErrDifferent) {
 				err = &undecided{err}
 			}
 			return err

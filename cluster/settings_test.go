@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 // released has the first version of the protocol that knows each field of the releases up to version 9.

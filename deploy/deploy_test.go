@@ -18,7 +18,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/internal/finding"
 )
 

@@ -104,7 +104,7 @@ func brokenLinks(t *testing.T, tree fs.FS) (broken []string) {
 // markdownPages returns the text of each Markdown file by its path, without code blocks.
 func markdownPages(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
-	generated := []string{".git", "data", "dist", "bench/results", "console/node_modules", "scripts/openapi/node_modules"}
+	generated := []string{".git", "data", "dist", "bench/results", "api/console/node_modules", "scripts/openapi/node_modules"}
 	pages := map[string]string{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch {

@@ -6,11 +6,11 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/pg/compare"
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/replica"
+	"headcount/pg/compare"
+	"headcount/pg/pgurl"
 )
 
 // Copier copies a shard's outbox to PostgreSQL. It is called when this node becomes the shard's leader and must return soon

@@ -11,8 +11,8 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/pg/memberlists"
 	"headcount/internal/testenv"
+	"headcount/pg/memberlists"
 )
 
 // listingCluster has a fourth node, so that some node lacks a replica.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"headcount/backup"
+	"headcount/node/backup"
 )
 
 // RecoverToBackup writes what [Recover] would keep as a backup, one shard at a time. The data directories keep their data.

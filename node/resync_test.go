@@ -19,11 +19,11 @@ import (
 	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	shared "headcount/internal/pg/resync"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/write"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
+	shared "headcount/pg/resync"
 	"headcount/pgsink"
 )
 

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"io"
 
-	"headcount/backup"
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/node/backup"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/backup"
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/testenv"
+	"headcount/node/backup"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/groups"
 )

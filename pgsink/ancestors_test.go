@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/pglayout"
 )
 
 // The parent's job has its snapshot before the child erases anybody, unless it has a new leader.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/pgurl"
 )
 
 // BenchmarkConnections shows how much of a large server the copy can use. A trigger sleeps for each row, so PostgreSQL

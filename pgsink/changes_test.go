@@ -11,10 +11,10 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
 	"headcount/pgsink/internal/migrate"
 	"headcount/pgsink/internal/writer"
 )

@@ -14,12 +14,12 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/internal/wait"
+	"headcount/pg/pglayout"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/migrate"
 )
 

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/migrate"
 )
 

@@ -17,13 +17,13 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
-	"headcount/pglocal"
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglayout"
+	"headcount/pg/pglocal"
+	"headcount/pg/pglocal/pgproxy"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/writer"
 )
 

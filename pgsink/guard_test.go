@@ -7,9 +7,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/feed"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/migrate"
 )

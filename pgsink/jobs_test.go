@@ -8,11 +8,11 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/drafts"
 )
 

@@ -11,7 +11,7 @@ import (
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 	"headcount/pgsink/internal/migrate"
 )
 

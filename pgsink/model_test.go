@@ -11,10 +11,10 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/pglayout"
 )
 
 // TestModel: random entries flow while leaders come, go and overlap. At any time an

@@ -12,7 +12,7 @@ import (
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglocal/pgproxy"
 )
 
 // backlog returns an outbox with these entries, options with which they are one full batch, and the table afterwards.

@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"testing"
 
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglocal/pgproxy"
 )
 
 // newProxy returns a proxy, and the URL that leads through it to the database.

@@ -5,9 +5,9 @@ import (
 	"maps"
 	"testing"
 
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/resync"
 )
 
 func TestDatabaseIsReadOnlyOnceItHasTheMark(t *testing.T) {

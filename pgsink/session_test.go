@@ -6,11 +6,11 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/bouncer"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/pgurl"
 )
 
 // routes are the ways to a database.

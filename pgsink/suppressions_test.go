@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/migrate"
 )
 

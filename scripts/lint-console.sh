@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Checks the console's scripts and the example client against the types in their comments, with the TypeScript of console/package-lock.json.
+# Checks the console's scripts and the example client against the types in their comments, with the TypeScript of api/console/package-lock.json.
 set -euo pipefail
-cd "$(dirname "$0")/../console"
+cd "$(dirname "$0")/../api/console"
 
-../scripts/deps.sh npm
+../../scripts/deps.sh npm
 [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --ignore-scripts --no-audit --no-fund
 node_modules/.bin/tsc
-node_modules/.bin/tsc --project ../examples
+node_modules/.bin/tsc --project ../../examples

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"

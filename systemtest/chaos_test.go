@@ -14,7 +14,7 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/internal/testenv"
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglocal/pgproxy"
 	"headcount/systemtest/internal/disk"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"

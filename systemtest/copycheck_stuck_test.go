@@ -10,8 +10,8 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
-	"headcount/internal/pg/compare"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/compare"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 )

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/secure"
+	"headcount/internal/secure"
 	"headcount/systemtest/internal/harness"
 )
 

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
+	"headcount/internal/access"
 	"headcount/internal/failpoint"
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/config"
+	"headcount/internal/config"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"

@@ -15,7 +15,8 @@ import (
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
-	"headcount/tools"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 // The frozen node is the first of --url, and has led a shard until the first command.
@@ -111,8 +112,8 @@ func TestNoDraftStaysUnnoticed(t *testing.T) {
 
 	t.Log("a node freezes between two segments of an import, and gets the first request for the second")
 	text, want := manySegments(2, 100)
-	err := tools.Import(t.Context(), tools.ImportOptions{
-		URL: frozen.Base + "," + leader.Base, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
+	err := importer.Run(t.Context(), importer.Options{
+		URL: frozen.Base + "," + leader.Base, From: &source.File{From: strings.NewReader(text)}, Replace: true,
 		Out: watcher(func(line string) {
 			if strings.HasPrefix(line, `replaced "ads-0000"`) {
 				c.Pause(frozen)

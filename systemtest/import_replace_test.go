@@ -8,11 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
 	"headcount/client"
+	"headcount/internal/access"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
-	"headcount/tools"
+	"headcount/tools/dial"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 // startAlone starts a cluster of one node that takes every kind of write.
@@ -64,7 +66,7 @@ func TestReplaceSixThousandSegments(t *testing.T) {
 	text, want := manySegments(6000, 2)
 	var out strings.Builder
 	began := time.Now()
-	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.Base, From: &tools.File{From: strings.NewReader(text)}, Replace: true, Out: &out})
+	err := importer.Run(t.Context(), importer.Options{URL: n.Base, From: &source.File{From: strings.NewReader(text)}, Replace: true, Out: &out})
 	if replaced := strings.Count(out.String(), "replaced "); err != nil || replaced != 6000 {
 		t.Fatalf("%v, after %d segments", err, replaced)
 	}
@@ -118,8 +120,8 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	t.Log("an interruption says what was replaced")
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
-	err := tools.Import(ctx, tools.ImportOptions{
-		URL: n.Base, As: tools.Credentials{Token: writer}, From: &tools.File{From: strings.NewReader(text)}, Replace: true,
+	err := importer.Run(ctx, importer.Options{
+		URL: n.Base, As: dial.Credentials{Token: writer}, From: &source.File{From: strings.NewReader(text)}, Replace: true,
 		Out: watcher(func(line string) {
 			if line == "replaced \"ads-0002\"\n" {
 				interrupt()

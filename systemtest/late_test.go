@@ -13,7 +13,8 @@ import (
 
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
-	"headcount/tools"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 // lateMax is the bound that docs/ORDER.md states for the default write.timeout.
@@ -187,7 +188,7 @@ func TestAnImportThatAddsAndRemovesSurvivesAFrozenNode(t *testing.T) {
 			}
 		}
 	}()
-	err := tools.Import(t.Context(), tools.ImportOptions{URL: frozen.Base + "," + leader.Base, From: &tools.File{From: input}, Out: io.Discard})
+	err := importer.Run(t.Context(), importer.Options{URL: frozen.Base + "," + leader.Base, From: &source.File{From: input}, Out: io.Discard})
 	if c.Resume(frozen); err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglocal/pgproxy"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"

@@ -73,7 +73,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a database that is half loaded is written",
-		file: "internal/pg/pglayout/guard.go", old: "WHERE since <=", new: "WHERE false AND since <=",
+		file: "pg/pglayout/guard.go", old: "WHERE since <=", new: "WHERE false AND since <=",
 		test: "./pgsink -run TestAnErasureWaits",
 	},
 	{
@@ -163,7 +163,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "the feed reports expiries ahead of the outbox",
-		file: "internal/pg/feed/maintainer.go", old: "min(oldest, ", new: "min(oldest|1<<40, ",
+		file: "pg/feed/maintainer.go", old: "min(oldest, ", new: "min(oldest|1<<40, ",
 		test: "./systemtest -run TestChangesAwaitARenewalInTheOutbox",
 	},
 	{
@@ -223,7 +223,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a member list takes PostgreSQL at its word",
-		file: "internal/pg/memberlists/check.go", old: "case byRows && byMemory:", new: "case byRows:",
+		file: "pg/memberlists/check.go", old: "case byRows && byMemory:", new: "case byRows:",
 		test: "./systemtest -run TestListsOfADamagedTable",
 	},
 	{
@@ -233,8 +233,8 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a webhook skips a batch that its receiver has refused",
-		file: "internal/pg/webhook/sender.go", old: "err = s.sendChanges(ctx, page)", new: "_ = s.sendChanges(ctx, page)",
-		test: "./internal/pg/webhook",
+		file: "pg/webhook/sender.go", old: "err = s.sendChanges(ctx, page)", new: "_ = s.sendChanges(ctx, page)",
+		test: "./pg/webhook",
 	},
 	{
 		name: "a node that resumes takes late writes",

@@ -19,8 +19,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/testenv"
-	"headcount/pglocal"
-	"headcount/pglocal/pgproxy"
+	"headcount/pg/pglocal"
+	"headcount/pg/pglocal/pgproxy"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"

@@ -21,7 +21,8 @@ import (
 	"headcount/internal/testenv/pgtest"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
-	"headcount/tools"
+	"headcount/tools/importer"
+	"headcount/tools/source"
 )
 
 // interrupting runs a command, and calls meanwhile before the first request whose URI has some words.
@@ -173,7 +174,7 @@ func TestAnImportWarnsOfATitleThatItLearnsLate(t *testing.T) {
 		to.CloseWithError(err)
 	})
 	var out strings.Builder
-	err := tools.Import(t.Context(), tools.ImportOptions{URL: n.Base, From: &tools.File{From: from}, Replace: true, Out: &out})
+	err := importer.Run(t.Context(), importer.Options{URL: n.Base, From: &source.File{From: from}, Replace: true, Out: &out})
 	if err != nil || !strings.Contains(out.String(), `first read the title "vip"`) {
 		t.Errorf("%v, after %q", err, &out)
 	}

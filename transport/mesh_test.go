@@ -16,7 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"headcount/secure"
+	"headcount/internal/secure"
 )
 
 // mesh is a cluster of transports on loopback. Each connection passes through a wire that can be cut.

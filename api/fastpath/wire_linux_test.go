@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/secure"
+	"headcount/internal/secure"
 )
 
 // accepted is a listener of one connection.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"headcount/access"
-	"headcount/secure"
+	"headcount/internal/access"
+	"headcount/internal/secure"
 )
 
 // Settings are keys of cluster.yml with values other than the defaults, by section. It is a

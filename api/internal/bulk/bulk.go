@@ -10,11 +10,11 @@ package bulk
 import (
 	"io"
 
-	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
+	"headcount/internal/access"
 	"headcount/internal/record"
 	"headcount/internal/upload"
 	"headcount/node"

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"headcount/access"
 	"headcount/api/internal/decode"
 	"headcount/fsm"
+	"headcount/internal/access"
 	"headcount/internal/record"
 	"headcount/internal/testenv/corpus"
 	"headcount/node"

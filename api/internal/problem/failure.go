@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"headcount/internal/errcode"
-	"headcount/internal/pg/feed"
 	"headcount/node"
+	"headcount/pg/feed"
 )
 
 // Failure is what an error of the service tells a client.

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"headcount/internal/pg/feed"
 	"headcount/internal/timeparse"
+	"headcount/pg/feed"
 )
 
 const (

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"headcount/api/internal/decode"
-	"headcount/internal/pg/feed"
 	"headcount/internal/upload"
+	"headcount/pg/feed"
 )
 
 // Params is a set of parameters, such as those that a route knows.

@@ -17,7 +17,7 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pgurl"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"headcount/bench/local"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 const (
@@ -24,7 +24,7 @@ const (
 type Service struct {
 	Pids     []int  // of its processes, where they are known; those that they started belong to it too
 	Postgres string // URL of the PostgreSQL that it copies users to, where it is known
-	As       tools.Credentials
+	As       dial.Credentials
 
 	// Open makes a sender; number tells the senders apart. Nothing that it sends outlasts ctx,
 	// which has a deadline, for long.

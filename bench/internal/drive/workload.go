@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"headcount/internal/testenv/population"
-	"headcount/tools"
+	"headcount/tools/dial"
 )
 
 // The bounds of a load.
@@ -36,12 +36,12 @@ type Workload struct {
 	People *population.Population // whose IDs and titles are used; nil: numbers behind the prefix
 	Source func() Membership      // what all workers send in place of what they draw; nil: nothing
 
-	As  tools.Credentials
+	As  dial.Credentials
 	TLS *tls.Config // made from the credentials in As
 }
 
 // SendAs has the requests sent with credentials.
-func (w *Workload) SendAs(as tools.Credentials) (err error) {
+func (w *Workload) SendAs(as dial.Credentials) (err error) {
 	w.As = as
 	w.TLS, err = as.TLS()
 	return err

@@ -13,8 +13,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"headcount/bench/internal/drive"
-	"headcount/secure"
-	"headcount/tools"
+	"headcount/internal/secure"
+	"headcount/tools/dial"
 )
 
 // EmptyCommand makes the bench a server that does nothing. Other commands start it; it is no
@@ -29,7 +29,7 @@ const (
 // StartEmpty starts processes that only reply with replyBytes bytes. If syncFile is given, they also write each request
 // to that file and sync it. The credentials belong to a local cluster. If that cluster uses TLS, so do the processes,
 // with the certificate of its first node.
-func StartEmpty(ctx context.Context, as tools.Credentials, port, processes, replyBytes int, syncFile string) (*drive.Service, error) {
+func StartEmpty(ctx context.Context, as dial.Credentials, port, processes, replyBytes int, syncFile string) (*drive.Service, error) {
 	program, err := os.Executable()
 	if err != nil {
 		return nil, err

@@ -12,8 +12,8 @@ import (
 
 	"headcount/bench/internal/drive"
 	"headcount/bench/local"
-	"headcount/pglocal"
-	"headcount/tools"
+	"headcount/pg/pglocal"
+	"headcount/tools/dial"
 )
 
 // Peer is a system that can keep memberships.
@@ -88,9 +88,9 @@ func emptyPeer(name, durability string, sync bool) Peer {
 		Name: name, Durability: durability, Missing: nothingMissing,
 		Start: func(ctx context.Context, o Setup) (*drive.Service, error) {
 			if sync {
-				return StartEmpty(ctx, tools.Credentials{}, o.Nodes.Port, 1, 0, filepath.Join(o.Dir, "synced"))
+				return StartEmpty(ctx, dial.Credentials{}, o.Nodes.Port, 1, 0, filepath.Join(o.Dir, "synced"))
 			}
-			return StartEmpty(ctx, tools.Credentials{}, o.Nodes.Port, local.Nodes, 0, "")
+			return StartEmpty(ctx, dial.Credentials{}, o.Nodes.Port, local.Nodes, 0, "")
 		},
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/bench/internal/drive"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 // postgresPoolMax is how many connections to PostgreSQL the senders share: a private

@@ -6,7 +6,7 @@ import (
 	"regexp"
 	"strings"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 // Keys returns the keys whose values differ between a and b, such as write.timeout. It returns no values, since

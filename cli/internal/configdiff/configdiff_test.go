@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func TestKeys(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"headcount/backup"
 	"headcount/internal/s3"
+	"headcount/node/backup"
 )
 
 // lookTimeout bounds [Place.Last]. Giving up costs at most one backup too many.

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/backup"
 	"headcount/internal/testenv/minio"
+	"headcount/node/backup"
 )
 
 func TestOnlyOurOlderBackupsArePrunedAndOnlyAfterASuccess(t *testing.T) {

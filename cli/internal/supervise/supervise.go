@@ -15,7 +15,7 @@ import (
 
 	"headcount/internal/child"
 	"headcount/internal/wait"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 const (

@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 )
 
 // What every Cluster begins with.

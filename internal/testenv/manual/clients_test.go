@@ -14,7 +14,7 @@ import (
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 // A language has an example client.

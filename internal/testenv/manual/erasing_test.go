@@ -8,7 +8,7 @@ import (
 
 	"headcount/bench/local"
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 // sectionOf returns the examples under a heading of the second level.

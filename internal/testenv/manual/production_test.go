@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 const nobody = 65534

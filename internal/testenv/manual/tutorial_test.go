@@ -15,7 +15,7 @@ import (
 
 	"headcount/internal/child"
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 const (

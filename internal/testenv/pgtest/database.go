@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 )
 
 // databasesMax keeps the tests that run at a time within PostgreSQL's 100 connections.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 var shared *pglocal.Server

@@ -3,13 +3,13 @@ package peers
 import (
 	"time"
 
-	"headcount/backup"
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/internal/pg/pgurl"
-	"headcount/internal/pg/webhook"
+	"headcount/node/backup"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/datadir"
+	"headcount/pg/pgurl"
+	"headcount/pg/webhook"
 	"headcount/raftgroup"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"headcount/cluster"
-	"headcount/config"
+	"headcount/internal/config"
 )
 
 func TestTheClusterHasTheVersionOfItsOldestNode(t *testing.T) {

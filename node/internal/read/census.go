@@ -7,10 +7,10 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/pg/compare"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
+	"headcount/pg/compare"
 )
 
 const (

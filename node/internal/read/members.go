@@ -11,13 +11,13 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/draft"
-	"headcount/internal/pg/memberlists"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
+	"headcount/pg/memberlists"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 )
 
 // Members lists users from a snapshot of PostgreSQL, once the shards' outboxes show that the snapshot is fresh enough.

@@ -23,13 +23,13 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
-	"headcount/internal/pg/memberlists"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/document"
 	"headcount/node/internal/groups"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/shards"
+	"headcount/pg/memberlists"
 	"headcount/transport"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/pglayout"
 )
 
 // wantUnchanged packs a message, and wants it back whole, and an error for the first half of it.

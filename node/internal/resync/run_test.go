@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	shared "headcount/internal/pg/resync"
+	shared "headcount/pg/resync"
 )
 
 func TestWhatRaisesDoubtsAboutPostgreSQL(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"headcount/fsm"
-	shared "headcount/internal/pg/resync"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
+	shared "headcount/pg/resync"
 )
 
 const (

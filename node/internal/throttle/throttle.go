@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"headcount/internal/pg/lag"
 	"headcount/node/internal/write"
+	"headcount/pg/lag"
 )
 
 // Whatever was measured, the copy is taken to have between these rates for one node, in records a second.

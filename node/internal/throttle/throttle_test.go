@@ -5,8 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headcount/internal/pg/lag"
 	"headcount/node/internal/write"
+	"headcount/pg/lag"
 )
 
 const lagMax = 5 * time.Second

@@ -5,7 +5,7 @@ import (
 	"iter"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 )
 
 // Batch is a run of outbox entries, decoded.

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 )
 
 // Segments maps a segment's title and a user's ID to the membership's expiry.

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
+	"headcount/pg/feed"
 )
 
 var put, end, erase = copytest.Put, copytest.Delete, copytest.Erase

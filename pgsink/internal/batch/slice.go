@@ -2,7 +2,7 @@ package batch
 
 import (
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 )
 
 // Slice is a run of entries for one flush.

@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
+	"headcount/pg/feed"
 )
 
 // TestSlicesEqualTheirBatch, even if all early rows are written first. After each slice in order, the table is that

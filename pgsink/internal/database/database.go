@@ -9,7 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pgurl"
 )
 
 // DB is the connection pool of a node's copy. It is safe for concurrent use.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
+	"headcount/pg/pgurl"
 )
 
 // TIDsMax is how many tuple identifiers (the column ctid) are listed at once: some 30 MB.

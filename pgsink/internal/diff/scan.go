@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/internal/draft"
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/outbox"
 	"headcount/pgsink/internal/writer"

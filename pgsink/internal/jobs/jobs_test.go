@@ -7,9 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/writer"
 )

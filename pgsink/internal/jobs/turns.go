@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/writer"
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/diff"

@@ -9,9 +9,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/wait"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/retry"
 )

@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pgurl"
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 )
 
 // sqlHindrance names what would stop the copy. $1 is the schema's version, $2 says whether a node must migrate

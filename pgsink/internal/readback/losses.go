@@ -7,8 +7,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

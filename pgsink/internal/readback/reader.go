@@ -12,10 +12,10 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
-	"headcount/internal/pg/resync"
 	"headcount/internal/wait"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"
 	"headcount/pgsink/internal/migrate"

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/pg/resync"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/resync"
 	"headcount/pgsink/internal/dbtest"
 )
 

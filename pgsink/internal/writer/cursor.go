@@ -10,9 +10,9 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
 )
 

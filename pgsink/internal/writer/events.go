@@ -7,8 +7,8 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/feed"
+	"headcount/pg/pgurl"
 )
 
 // Watches returns the watched segments as of [Writer.Refresh].

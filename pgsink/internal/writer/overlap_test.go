@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 )
 

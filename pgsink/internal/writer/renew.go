@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/batch"
 )
 

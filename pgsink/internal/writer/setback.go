@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"headcount/internal/pg/feed"
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 )
 
 // When PostgreSQL is set back, a webhook goes on from the position that is restored, because the same writes give the same events

@@ -2,7 +2,7 @@ package writer
 
 import (
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 )

@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"headcount/fsm"
-	"headcount/internal/pg/pglayout"
-	"headcount/internal/pg/pgurl"
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/drafts"

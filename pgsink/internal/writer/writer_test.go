@@ -10,9 +10,9 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/fsm"
-	"headcount/internal/pg/feed"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pg/feed"
 	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/dbtest"
 )

@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/harness"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	standardwebhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/harness"
 )
 

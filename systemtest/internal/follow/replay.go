@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"headcount/internal/pg/feed"
+	"headcount/pg/feed"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )

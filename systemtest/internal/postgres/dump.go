@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 )
 
 // Script returns what pg_dump --clean makes of a database, without the commands of psql that would keep it in one piece.

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 	"headcount/systemtest/internal/harness"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 	"headcount/systemtest/internal/harness"
 )
 

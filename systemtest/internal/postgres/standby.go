@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"headcount/internal/testenv"
-	"headcount/pglocal"
+	"headcount/pg/pglocal"
 	"headcount/systemtest/internal/harness"
 )
 

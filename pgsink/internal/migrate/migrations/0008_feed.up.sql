@@ -1,4 +1,4 @@
--- The feed of changes. Package internal/pg/feed explains it. Times are Unix seconds.
+-- The feed of changes. Package pg/feed explains it. Times are Unix seconds.
 
 -- These exist if an older dump was loaded over them. That feed is ahead of the rows, so it begins anew.
 DROP FUNCTION IF EXISTS headcount_seed, headcount_expire, headcount_record, headcount_lock_feed, headcount_stamp, headcount_expiry,

@@ -1,0 +1,43 @@
+package memberlists
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"headcount/pg/pglayout"
+	"headcount/pg/pgurl"
+)
+
+// Ledger returns the database's receipts. If there are any, it also returns the result of [Database.Copy] for the same snapshot.
+func (db *Database) Ledger(ctx context.Context, incarnation string) (ledger pglayout.Ledger, has pglayout.Copy, err error) {
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	defer cancel()
+	err = db.pool.Transact(ctx, listing, func(tx pgx.Tx) error {
+		if ledger, err = pglayout.ReadLedger(ctx, tx); len(ledger) > 0 && err == nil {
+			has, err = pglayout.ReadCopy(ctx, tx, incarnation)
+		}
+		return err
+	})
+	return ledger, has, err
+}
+
+// DropReceipts runs [pglayout.DropReceipts] in a transaction of its own.
+func (db *Database) DropReceipts(ctx context.Context, receipts []pglayout.Receipt) error {
+	if len(receipts) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
+	defer cancel()
+	return db.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error { return pglayout.DropReceipts(ctx, tx, receipts) })
+}
+
+// RequireWhole returns an [ErrBehind] if one of the segments is only partly emptied or replaced in the transaction's snapshot.
+func RequireWhole(ctx context.Context, tx pgx.Tx, titles []string) error {
+	ledger, err := pglayout.ReadLedger(ctx, tx, titles...)
+	if half := ledger.Incomplete(); err == nil && half != nil {
+		return fmt.Errorf("%w: segment %q is only partly emptied or replaced there", ErrBehind, half[0])
+	}
+	return err
+}

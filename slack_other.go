@@ -1,6 +1,0 @@
-//go:build !linux
-
-package main
-
-// slackenTimers is for Linux.
-func slackenTimers() {}

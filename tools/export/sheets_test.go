@@ -1,0 +1,71 @@
+package export
+
+import (
+	"encoding/csv"
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"headcount/tools/source"
+)
+
+// wantImported reads a file in which each segment repeats its ID.
+func wantImported(t *testing.T, file string, verbatim bool, want ...string) (warnings string) {
+	t.Helper()
+	var got []string
+	from := source.File{From: strings.NewReader(file), Values: source.Values{Verbatim: verbatim}, Notes: new(source.Notes)}
+	err := from.Read(t.Context(), "", func(f source.Found) error {
+		if got, warnings = append(got, f.ID), warnings+f.Warning; f.Problem != "" || f.Segment != f.ID {
+			t.Errorf("%+v", f)
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(got, want) {
+		t.Errorf("%v: got %q, want %q", err, got, want)
+	}
+	return warnings
+}
+
+func TestNamesSurviveASpreadsheet(t *testing.T) {
+	converted := []string{
+		"=1+1", "+49123", "-5", "@home", "007", "17.0", "1e5", "123456789012345678", "1,000", "1,5", "1.234,5", "50%",
+		"$5", "(5)", "5-", "1/2", "1-2", "12:30", "2027-01-05", "2027-01-05T10:00:00", "1/2/2027", "MARCH1", "Sep-26", "true",
+		"TRUE", "False", " 12", "12 ", " =1+1", "'q'", "1 1/2", "#N/A", "1e999", "12.5.1", "0x1F", "1.",
+		"€5", "12e3456", "1.2.3.4", "'90s", "90s", "'", "''", "'=1",
+	}
+	names := append([]string{
+		"a;=1+1", "a,b", "a\"b", "München", "日本", "sports", "Mon 5 Jan", "u;1",
+	}, converted...)
+	var exported, saved strings.Builder
+	row, err := beginCSV(&exported, true, source.DefaultColumns...)
+	for _, name := range names {
+		err = errors.Join(err, row(1830000000, name, name))
+		if strings.Contains(exported.String(), `"'`+name+`",`) != slices.Contains(converted, name) {
+			t.Errorf("the apostrophe of %q is wrong", name)
+		}
+	}
+	wantImported(t, exported.String(), true, names...)
+	wantImported(t, exported.String()+exported.String(), true, slices.Repeat(names, 2)...)
+
+	// A spreadsheet saves neither needless quotes nor the byte order mark.
+	cells, unread := csv.NewReader(strings.NewReader(strings.TrimPrefix(exported.String(), "\ufeff"))).ReadAll()
+	if err := errors.Join(err, unread, csv.NewWriter(&saved).WriteAll(cells)); err != nil {
+		t.Fatal(err)
+	}
+	wantImported(t, saved.String(), true, names...)
+}
+
+func TestExportsOfEarlierReleasesKeepTheirNames(t *testing.T) {
+	var file strings.Builder
+	file.WriteString("id,segment,expired_segment\n")
+	for _, cell := range []string{"'90s", "'q'", "''a", "'7", "'", "1/2", "'=1", "''=1", "'007", "'NaN"} {
+		file.WriteString(cell + "," + cell + ",1830000000\n")
+	}
+	for _, begin := range []string{"", "\ufeff"} {
+		warnings := wantImported(t, begin+file.String(), false, "'90s", "'q'", "''a", "'7", "'", "1/2", "=1", "'=1", "007", "NaN")
+		if !strings.Contains(warnings, `"'90s" keeps its apostrophe`) { // it may be a new one whose header was changed
+			t.Error(warnings)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package importer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"headcount/client"
+	"headcount/internal/audience"
+	"headcount/internal/draft"
+	"headcount/tools/source"
+)
+
+// Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
+// MaxShrink, RequireExclusions and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
+//
+// The upload begins before the audience is listed, so a user who is erased in between does not come back.
+func Sync(ctx context.Context, o Options, name, title string) error {
+	o.Replace, o.Segment = true, title
+	m, err := dialImporter(o)
+	if err != nil {
+		return err
+	}
+	defer m.headcount.Close()
+	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil {
+		return err
+	}
+	saved, err := m.headcount.SavedAudience(ctx, name, client.Linearizable())
+	if err != nil {
+		return err
+	}
+	e, _ := audience.Parse(saved.Expression) // the cluster has parsed it
+	if slices.Contains(e.Titles, title) {
+		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
+	}
+	for _, part := range e.Titles {
+		switch count, err := m.headcount.Count(ctx, part, client.Linearizable()); {
+		case err != nil || count > 0:
+		case slices.Contains(e.Excluded(), part) && !o.RequireExclusions:
+			m.say("warning: the segment %q, which the audience names, has no members, so it excludes nobody: --require-exclusions would stop the sync in this case", part)
+		default:
+			m.say("warning: the segment %q, which the audience names, has no members", part)
+		}
+	}
+	return m.run(ctx, func(ctx context.Context) error {
+		m.nextDraft = draft.First()
+		err := m.sync(ctx, saved.Expression, e.Excluded(), title)
+		if errors.As(err, new(unlisted)) && len(e.Excluded()) > 0 && ctx.Err() == nil {
+			return fmt.Errorf("%w; nobody was added to %q, %s", err, title, m.takeOutExcluded(ctx, e, title))
+		}
+		if err != nil && !errors.Is(err, client.ErrUnknown) {
+			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
+		}
+		if m.shrunk > 0 {
+			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% would refuse such a sync", title, largeLoss)
+		}
+		return err
+	})
+}
+
+func (m *importer) sync(ctx context.Context, expression string, excluded []string, title string) error {
+	if err := m.lease.awaitNamed(); err != nil {
+		return err
+	}
+	if err := m.requireExclusions(ctx, excluded); err != nil {
+		return err
+	}
+	lists := newLists()
+	defer lists.spool.Close()
+	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
+	if err := m.listInto(ctx, lists, expression, record); err != nil {
+		return unlisted{err}
+	}
+	if err := m.requireExclusions(ctx, excluded); err != nil { // one may have been emptied just before the list began
+		return err
+	}
+	requests, done := lingering(ctx, tidyTimeout)
+	defer done()
+	err := m.replaceOne(ctx, requests, lists, title, true)
+	if err == nil {
+		_ = m.tellLater(ctx) // the replacement has checked the upload
+	}
+	if !errors.Is(err, errNobodyLeft) || lists.records > 0 {
+		return err
+	}
+	// Without an upload, only a draft with members can replace a segment.
+	change, err := m.compare(ctx, title, func() (uint64, error) { return 0, nil })
+	if err != nil {
+		return err
+	}
+	written, err := m.headcount.Empty(requests, title)
+	if m.pace.note(written.Version, 0); err == nil {
+		m.tellReplaced(change)
+	}
+	return err
+}
+
+// requireExclusions carries out [Options.RequireExclusions].
+func (m *importer) requireExclusions(ctx context.Context, excluded []string) error {
+	if !m.o.RequireExclusions {
+		return nil
+	}
+	for _, title := range excluded {
+		if count, err := m.headcount.Count(ctx, title, client.Linearizable()); err != nil {
+			return err
+		} else if count == 0 {
+			return fmt.Errorf("the audience excludes the segment %q, which has no members: restore its members as docs/RECOVERY.md says, or leave out --require-exclusions if the segment is meant to be empty", title)
+		}
+	}
+	return nil
+}
+
+// listInto adds a copy of record to lists for each user of an expression. It fails unless the list is whole and right.
+func (m *importer) listInto(ctx context.Context, lists *lists, expression string, record source.Found) error {
+	var differs bool
+	for id, err := range m.headcount.AllMembers(ctx, expression, client.Linearizable(), client.Differs(&differs)) {
+		if err != nil {
+			return err
+		}
+		record.ID = id
+		if err := lists.add(&record); err != nil {
+			return err
+		}
+	}
+	if differs {
+		return errors.New("PostgreSQL differs from the cluster in a segment of this audience: see headcount status")
+	}
+	return nil
+}
