@@ -17,7 +17,6 @@ import (
 	"headcount/internal/audience"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	"headcount/internal/legacy"
 	"headcount/internal/wait"
 	"headcount/pg/memberlists"
 	"headcount/pg/pglayout"
@@ -186,9 +185,6 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out i
 // mayConcern reports whether a finding names one of the segments, or does not name all that it is about.
 func mayConcern(f client.Finding, titles []string) bool {
 	named, more := f.Segments, f.MoreSegments
-	if len(named) == 0 && !more {
-		named, more = legacy.TitlesIn(f.Message)
-	}
 	return more || len(named) == 0 || slices.ContainsFunc(titles, func(title string) bool { return slices.Contains(named, title) })
 }
 

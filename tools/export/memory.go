@@ -2,10 +2,8 @@ package export
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
-	"net/http"
 
 	"headcount/client"
 	"headcount/internal/audience"
@@ -21,7 +19,6 @@ type memory struct {
 	expression audience.Expr
 	lookups    compare.Lookups
 	version    client.Version // of the last answer to Replaced
-	unanswered bool           // a node of an earlier release, or a proxy, does not know that question
 	withheld   int
 }
 
@@ -37,10 +34,6 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 // first call must therefore come before the wait for PostgreSQL to catch up.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
 	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression.String(), m.version)
-	if p, ok := errors.AsType[*client.Problem](err); ok && (p.Status == http.StatusNotFound || p.Status == http.StatusForbidden) {
-		m.unanswered = true
-		return false, nil
-	}
 	m.version = latest
 	return replaced, err
 }
@@ -52,7 +45,4 @@ func (m *memory) report(out io.Writer) {
 		return
 	}
 	fmt.Fprintf(out, "left out %s whom PostgreSQL still lists, but the cluster excludes\n", display.Counted(m.withheld, "user"))
-	if m.unanswered {
-		fmt.Fprintln(out, "warning: POST /audience/replaced is not answered, so the export cannot tell whether a segment was replaced while it ran: if one was, export again")
-	}
 }

@@ -22,7 +22,7 @@ type checks struct {
 	firstFar entry // the first of the far records
 	latest   int64 // the default's bound when it was last worked out
 
-	farRefused, neverRefused bool // the cluster has found such an expiry too far ahead
+	farRefused bool // the cluster has found such an expiry too far ahead
 }
 
 // check prints what a source has to tell, and finds the problems that any source may have.
@@ -71,7 +71,6 @@ func (c *checks) rejected(e entry, code errcode.Code) {
 	tooFar := code == errcode.ExpiryTooFar
 	if e.Expiry == record.Never && !e.Remove {
 		c.permanent--
-		c.neverRefused = c.neverRefused || tooFar
 	} else {
 		c.farRefused = c.farRefused || tooFar
 	}

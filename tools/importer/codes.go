@@ -5,24 +5,21 @@ import (
 
 	"headcount/client"
 	"headcount/internal/errcode"
-	"headcount/internal/legacy"
 	"headcount/internal/record"
 )
 
 // hasCode reports whether the last answer to a failed request is a problem with a code.
 func hasCode(err error, code errcode.Code) bool {
 	problem, ok := errors.AsType[*client.Problem](err)
-	return ok && legacy.ProblemCode(problem.Code, problem.Detail) == code
+	return ok && problem.Code == code
 }
 
-func codeOf(r client.Rejection) errcode.Code { return legacy.RejectionCode(r.Code, r.Reason) }
-
-func isSegmentsFull(r client.Rejection) bool { return codeOf(r) == errcode.SegmentsFull }
+func isSegmentsFull(r client.Rejection) bool { return r.Code == errcode.SegmentsFull }
 
 // reasonFor says why the cluster has rejected an entry. The cluster's own words on an expiry name a key and an offset of
 // the request, which mean nothing in a source.
 func reasonFor(e entry, r client.Rejection) string {
-	if codeOf(r) == errcode.ExpiryTooFar {
+	if r.Code == errcode.ExpiryTooFar {
 		return "its expiry " + record.ReasonTooFar(int64(e.Expiry))
 	}
 	return r.Reason

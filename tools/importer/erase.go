@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/http"
 	"sync"
 	"time"
 
@@ -117,8 +116,6 @@ func (e *eraser) eraseAll(ctx context.Context) error {
 	err := e.users.eachBatch(ctx, e.eraseBatch)
 	e.hideBar()
 	switch {
-	case hasStatus(err, http.StatusMethodNotAllowed):
-		return fmt.Errorf("%w: upgrade all nodes, or erase one user at a time with headcount rm", err)
 	case err != nil && e.receipt.Users == 0 && errors.Is(err, client.ErrNotApplied):
 		return err
 	case err != nil:

@@ -91,9 +91,6 @@ func (m *importer) remarks() {
 	if m.noExpiry > 0 {
 		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
-	if m.neverRefused {
-		fmt.Fprintln(m.output, "warning: nodes before release 0.4.0 refuse the expiry \"never\" as too far ahead: upgrade them, or give an expiry")
-	}
 	if m.permanent > 0 {
 		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))
 	}

@@ -50,7 +50,7 @@ func (m *importer) count(b *batch) error {
 	m.total.Superseded += b.result.Superseded
 	for _, r := range b.result.Rejections {
 		e := b.entries[r.Record-1]
-		m.rejected(e, codeOf(r))
+		m.rejected(e, r.Code)
 		if err := m.refuse(e, reasonFor(e, r)); err != nil {
 			return err
 		}

@@ -77,10 +77,8 @@ func concerns(f client.Finding) string {
 
 // dropRepeated removes from a status what its findings say.
 func dropRepeated(status *client.ClusterStatus) {
-	status.Warnings, status.Placement = nil, nil
 	for i := range status.Nodes {
 		n := &status.Nodes[i]
-		n.Warnings = nil
 		if slices.ContainsFunc(status.Findings, func(f client.Finding) bool { return f.Code == string(finding.NodeNotReady) && f.Node == n.ID }) {
 			n.NotReady = nil
 		}

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"strconv"
 	"time"
 
@@ -55,25 +54,14 @@ func statusPage(ctx context.Context, headcount *client.Client, page *bytes.Buffe
 			return status, fmt.Errorf("there is no cluster to show yet: %w", err)
 		}
 	}
-	if status.Findings != nil {
-		writeFindings(page, status.Findings)
-		dropRepeated(&status)
-	}
+	writeFindings(page, status.Findings)
+	dropRepeated(&status)
 	writeCluster(page, status)
 	writeNodes(page, status.Nodes)
 	writeShards(page, status.Shards, status.Nodes)
-	for _, problem := range status.Placement {
-		fmt.Fprintln(page, "placement:", problem)
-	}
 	writeTick(page, status.Tick)
 	writePostgres(page, status)
 	writeWebhooks(page, status.Nodes)
-	for _, warning := range status.Warnings {
-		fmt.Fprintf(page, "warning: %s\n", warning)
-	}
-	if slices.ContainsFunc(status.Nodes, mayLackRows) {
-		writeUpgradeWarning(ctx, page, headcount)
-	}
 	fmt.Fprint(page, legend)
 	return status, nil
 }
@@ -128,9 +116,6 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 		}
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)
-		}
-		for _, warning := range n.Warnings {
-			fmt.Fprintf(out, "%s: warning: %s\n", n.ID, warning)
 		}
 		if n.Backup.At != 0 {
 			fmt.Fprintf(out, "%s: last backup %s, %s\n", n.ID, timeOrNever(n.Backup.At), n.Backup.Path)
