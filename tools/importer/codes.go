@@ -14,8 +14,6 @@ func hasCode(err error, code errcode.Code) bool {
 	return ok && problem.Code == code
 }
 
-func isSegmentsFull(r client.Rejection) bool { return r.Code == errcode.SegmentsFull }
-
 // reasonFor says why the cluster has rejected an entry. The cluster's own words on an expiry name a key and an offset of
 // the request, which mean nothing in a source.
 func reasonFor(e entry, r client.Rejection) string {

@@ -52,7 +52,7 @@ func (m *importer) beginLease(ctx context.Context) {
 	resumed := m.state.Upload
 	l.running.Go(func() {
 		l.upload, l.err = m.beginUpload(ctx, resumed)
-		if hasStatus(l.err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusConflict) {
+		if !m.o.Replace && hasStatus(l.err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusConflict) {
 			l.absent, l.err = l.err, nil
 		}
 		if l.upload != nil && m.o.Replace && m.o.Segment != "" {

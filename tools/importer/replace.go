@@ -2,7 +2,6 @@ package importer
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -109,35 +108,10 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 // tryLimits asks the cluster what only it knows: whether the token covers all titles and may replace them, and whether
 // all expiries are within write.lifetime_max. No question leaves anything behind.
 func (m *importer) tryLimits(ctx context.Context, titles []string, latest source.Found) error {
-	if m.lease.upload != nil { // it has checked the titles
-		if err := m.tryReplacing(ctx, titles[0]); err != nil || latest.Expiry == 0 {
-			return err
-		}
-		return m.tryExpiry(ctx, latest)
-	}
-	// A prefix of the first and the last title is also a prefix of all titles between them.
-	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
-		nobody := client.Change{Membership: client.Membership{ID: rand.Text(), Segment: title}, Remove: true}
-		result, err := m.headcount.WriteAll(ctx, slices.Values([]client.Change{nobody}))
-		if err != nil {
-			return interrupted(ctx, err)
-		}
-		if len(result.Rejections) > 0 {
-			return fmt.Errorf("the segment %q is refused: %s", title, result.Rejections[0].Reason)
-		}
-	}
 	if err := m.tryReplacing(ctx, titles[0]); err != nil || latest.Expiry == 0 {
 		return err
 	}
-	if _, err := m.headcount.Empty(ctx, m.unusedDraft(latest.Segment)); err != nil {
-		return interrupted(ctx, fmt.Errorf("testing whether a temporary segment can be removed, before the upload: %w", err))
-	}
-	requests, done := lingering(ctx, tidyTimeout)
-	defer done()
-	m.beginDraft(latest.Segment)
-	err := m.fillDraft(ctx, requests, func(take func(*source.Found) error) error { return take(&latest) })
-	m.total = client.BulkResult{}
-	return errors.Join(err, m.discard(ctx))
+	return m.tryExpiry(ctx, latest)
 }
 
 // replaceAll replaces the segments in order. Its error says which were replaced.
@@ -152,7 +126,7 @@ func (m *importer) replaceAll(ctx context.Context, lists *lists, titles []string
 			replaced++
 		case errors.Is(err, errNobodyLeft):
 			deserted = append(deserted, title)
-		case m.lease.upload != nil && hasStatus(err, http.StatusConflict):
+		case hasStatus(err, http.StatusConflict):
 			refused++
 			problem, _ := errors.AsType[*client.Problem](err)
 			m.say("not replaced: %s", problem.Detail)

@@ -81,18 +81,6 @@ func (m *importer) sync(ctx context.Context, expression string, excluded []strin
 	if err == nil {
 		_ = m.tellLater(ctx) // the replacement has checked the upload
 	}
-	if !errors.Is(err, errNobodyLeft) || lists.records > 0 {
-		return err
-	}
-	// Without an upload, only a draft with members can replace a segment.
-	change, err := m.compare(ctx, title, func() (uint64, error) { return 0, nil })
-	if err != nil {
-		return err
-	}
-	written, err := m.headcount.Empty(requests, title)
-	if m.pace.note(written.Version, 0); err == nil {
-		m.tellReplaced(change)
-	}
 	return err
 }
 

@@ -20,9 +20,6 @@ const membershipBytesWorst = 22
 
 // replaceOne replaces a segment with its list. Only with mayEmpty may that leave it without members.
 func (m *importer) replaceOne(ctx, requests context.Context, lists *lists, title string, mayEmpty bool) error {
-	if m.lease.upload == nil {
-		return m.replaceWithOwnDraft(ctx, requests, lists, title)
-	}
 	id, _ := upload.ParseID(m.lease.upload.ID())
 	drafted := draft.For(id, title)
 	m.written[title], m.written[drafted] = true, true

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"headcount/client"
 	"headcount/internal/wait"
@@ -30,9 +29,6 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	m.goesOn()
 	if result.Superseded > 0 {
 		m.warnOfSuperseded(entries)
-	}
-	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
-		return result, errNoRoomForDraft
 	}
 	return result, nil
 }
