@@ -162,18 +162,6 @@ func TestQuestionsThatFailSayWhy(t *testing.T) {
 	}
 }
 
-// A service of an earlier release has only the methods of the exported interface.
-func TestAServiceWithoutAudiences(t *testing.T) {
-	town := newTown()
-	server := New(struct{ Service }{town}, town, Options{}.withDefaults())
-	for path, body := range questions {
-		ctx := prepared("POST", path, "application/json", body)
-		if server.serve(ctx); ctx.Response.StatusCode() != 404 {
-			t.Errorf("%s: %v", path, &ctx.Response)
-		}
-	}
-}
-
 func TestAnAudienceEndsWhenTheClientDisconnects(t *testing.T) {
 	t.Parallel()
 	zipped := string(fasthttp.AppendGzipBytes(nil, []byte(`{"q":"a"}`)))

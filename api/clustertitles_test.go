@@ -15,7 +15,7 @@ import (
 const oddTitle = `ads-"] ["x\`
 
 // statusFor returns what a token gets of a status.
-func statusFor(t *testing.T, status any, who access.Token) (got node.Status, body string) {
+func statusFor(t *testing.T, status node.Status, who access.Token) (got node.Status, body string) {
 	t.Helper()
 	encoded, err := marshalStatus(status, &who)
 	if err == nil {
@@ -66,15 +66,12 @@ func TestATokenSeesOnlyItsProtectedSegments(t *testing.T) {
 	}
 }
 
-func TestTitlesAreHiddenInTheTextsOfOlderNodes(t *testing.T) {
+// Release 0.6.0 stored findings without a list of their titles.
+func TestTitlesAreHiddenInAFindingWithoutAListOfThem(t *testing.T) {
 	message := fmt.Sprintf(`%q differ on "n1", as does ["buyers"]`, []string{"ads-1", "buyers", oddTitle})
 	want := fmt.Sprintf(`%q differ on "n1", as does ["…"]`, []string{"ads-1", "…", oddTitle})
-	status := node.Status{Findings: []node.Finding{{Message: message}}, Shards: make([]node.ShardStatus, 1)}
-	status.Shards[0].PostgresFailure = message
-	for _, reported := range []any{status, struct{ node.Status }{status}} { // the second is that of another Reporter
-		got, body := statusFor(t, reported, readsAds)
-		if got.Findings[0].Message != want || got.Shards[0].PostgresFailure != want || strings.Contains(body, "buyers") {
-			t.Errorf("%T gives %s", reported, body)
-		}
+	got, body := statusFor(t, node.Status{Findings: []node.Finding{{Message: message}}}, readsAds)
+	if got.Findings[0].Message != want || strings.Contains(body, "buyers") {
+		t.Errorf("got %s, want the message %s", body, want)
 	}
 }

@@ -18,8 +18,7 @@
 //	fastpath.Server ─┬─ plain POST /users, GET /segments/count ─> plainExchange ─┬─> Service
 //	                 └─ fasthttp ─> Server.serve ─> route ───────────────────────┘
 //
-// The listener comes from cli/serve.go, and Server.serve is in exchange.go. Methods of the node that the Service lacks,
-// such as Audience, are reached through extras in service.go.
+// The listener comes from cli/serve.go, and Server.serve is in exchange.go.
 //
 // The [Service] is a running node, the [Reporter] tells of its state. fasthttp has no panic recovery,
 // and reuses a request's memory as soon as its handler returns: so whatever is handed to the Service

@@ -10,7 +10,7 @@ import (
 	"headcount/pg/memberlists"
 )
 
-// Erase does not know what has ended, like a cluster that is being upgraded.
+// Erase does not know what has ended, which a shard's leader may not know either.
 func (t *town) Erase(ids [][]byte, _ int64) ([]node.Erasure, []node.ShardIndex, error) {
 	records, statuses, erasures := make([]fsm.Record, len(ids)), make([]fsm.Status, len(ids)), make([]node.Erasure, len(ids))
 	for i, id := range ids {

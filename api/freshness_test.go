@@ -35,6 +35,8 @@ func (a *agingTown) Age(now time.Time) time.Duration {
 	return a.first
 }
 
+func (a *agingTown) UserAge([]byte) time.Duration { return a.Age(time.Now()) }
+
 func (a *agingTown) answer(method, target, body string) *fasthttp.Response {
 	contentType := ""
 	if body != "" {
@@ -150,8 +152,6 @@ func TestAListOfMembersIsNotRefusedLate(t *testing.T) {
 
 // agingShard is an agingTown in which only the shard of the user "old" gets old.
 type agingShard struct{ *agingTown }
-
-func (agingShard) Weaknesses() []string { return nil }
 
 func (agingShard) UserAge(id []byte) time.Duration {
 	if string(id) == "old" {

@@ -99,7 +99,6 @@ func TestLookupsAreBoundedUntilTheirRepliesAreSent(t *testing.T) {
 type agedByUser struct{ *town }
 
 func (agedByUser) UserAge(id []byte) time.Duration { return time.Duration(len(id)) * time.Second }
-func (agedByUser) Weaknesses() []string            { return nil }
 
 func TestALookupIsAsOldAsItsOldestUser(t *testing.T) {
 	town := newTown()

@@ -17,6 +17,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/record"
 	"headcount/internal/saved"
 	"headcount/node"
 	"headcount/pg/feed"
@@ -42,6 +43,10 @@ type town struct {
 	overlapping func(ctx context.Context) error
 	// polling, if set, is called by Changes.
 	polling func(ctx context.Context, q feed.Query)
+	// step is returned by ExpiryStep.
+	step record.Step
+	// throttling, if set, is asked whether a request with so many additions is still ahead of the copy.
+	throttling func(additions int) bool
 	// panicking users make the town panic.
 	panicking string
 
@@ -225,7 +230,22 @@ func (t *town) Counts(r node.Read) (*node.CountsView, error) {
 
 func (t *town) CheckTime() error { return t.timeErr }
 
+func (t *town) CheckTimely(_, _ time.Time) error { return nil }
+
+func (t *town) LateMax() time.Duration { return 10 * time.Second }
+
+func (t *town) ExpiryStep() record.Step { return t.step }
+
+func (t *town) Throttle(_ []node.ShardIndex, additions int) (isAhead func() bool) {
+	if t.throttling == nil {
+		return nil
+	}
+	return func() bool { return t.throttling(additions) }
+}
+
 func (t *town) Age(time.Time) time.Duration { return t.age }
+
+func (t *town) UserAge([]byte) time.Duration { return t.age }
 
 // ReadyCounts has them ready every other time.
 func (t *town) ReadyCounts() (view *node.CountsView, ready bool) {
@@ -364,6 +384,8 @@ func (t *town) Count(r node.Read, title []byte) (int64, error) {
 	return t.mu.counts[string(title)], t.read(r)
 }
 
+func (t *town) CountAtOnce(title []byte) (int64, error) { return t.Count(node.Read{}, title) }
+
 func (t *town) User(r node.Read, id []byte) ([]fsm.Membership, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -377,7 +399,9 @@ func (t *town) User(r node.Read, id []byte) ([]fsm.Membership, error) {
 	return memberships, t.read(r)
 }
 
-func (t *town) Cluster() any { return map[string]any{"answeredBy": "n1"} }
+func (t *town) Cluster() node.Status {
+	return node.Status{AnsweredBy: "n1"}
+}
 
 func (t *town) Join(id, address string) error {
 	t.mu.Lock()
@@ -409,6 +433,12 @@ func (t *town) Backup(node.Read) (io.ReadCloser, error) {
 func (t *town) Resync(force bool) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(fmt.Sprintln("forced:", force))), t.readErr
 }
+
+func (t *town) PlanResync(force bool) (io.ReadCloser, error) {
+	return io.NopCloser(strings.NewReader(fmt.Sprintln("planned, forced:", force))), t.readErr
+}
+
+func (t *town) Weaknesses() []string { return t.Ready().Reasons }
 
 func (t *town) Ready() Readiness {
 	if t.readErr != nil {

@@ -181,7 +181,7 @@ func TestNodes(t *testing.T) {
 	if len(s.town.mu.nodes) != 2 || s.town.mu.nodes["n4"] != "10.0.0.4:7000" {
 		t.Errorf("%v", s.town.mu.nodes)
 	}
-	if got := s.do(t, "GET", "/cluster", ""); got.status != 200 || got.body != `{"answeredBy":"n1"}` {
+	if got := s.do(t, "GET", "/cluster", ""); got.status != 200 || !strings.Contains(got.body, `"answeredBy":"n1"`) {
 		t.Errorf("%v", got)
 	}
 	for err, status := range map[error]int{

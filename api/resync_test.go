@@ -7,8 +7,10 @@ import (
 
 func TestResyncIsForcedOnlyInSoManyWords(t *testing.T) {
 	s := serve(t, newTown(), Options{})
-	for body, want := range map[string]string{`{}`: "forced: false", `{"force":false}`: "forced: false", `{ "force": true }`: "forced: true"} {
-		if got := s.do(t, "POST", "/cluster/resync", body); got.status != 200 || !strings.Contains(got.body, want) {
+	for body, want := range map[string]string{
+		`{}`: "forced: false", `{"force":false}`: "forced: false", `{ "force": true }`: "forced: true", `{"dryRun":true}`: "planned, forced: false",
+	} {
+		if got := s.do(t, "POST", "/cluster/resync", body); got.status != 200 || !strings.HasPrefix(got.body, want) {
 			t.Errorf("%s: %v, want %s", body, got, want)
 		}
 	}

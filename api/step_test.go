@@ -12,7 +12,12 @@ import (
 	"headcount/internal/record"
 )
 
-func (t *town) BucketSeconds() int64 { return 60 }
+// steppedTown has a write.expiry_step that applies to lifetimes.
+func steppedTown(step time.Duration) *town {
+	town := newTown()
+	town.step = record.Step{Seconds: int64(step / time.Second), BucketSeconds: 60}
+	return town
+}
 
 func TestOnlyLifetimesAreRoundedToTheStep(t *testing.T) {
 	const day = 24 * 3600
@@ -31,7 +36,7 @@ func TestOnlyLifetimesAreRoundedToTheStep(t *testing.T) {
 		{time.Hour, `{"ID":"u1","segment":"a","expiresIn":"400d"}`, 400 * day, false},
 		{0, `{"ID":"u1","segment":"a"}`, 14 * day, false},
 	} {
-		town := newTown()
+		town := steppedTown(c.step)
 		town.refuse = func(r fsm.Record) (fsm.Status, error) {
 			added := r.Expiry - town.now.Unix() - c.lifetime
 			right := r.Op == fsm.OpPut && added == 0
@@ -43,17 +48,10 @@ func TestOnlyLifetimesAreRoundedToTheStep(t *testing.T) {
 			}
 			return 0, nil
 		}
-		if got := serve(t, town, Options{ExpiryStep: c.step}).post(t, "Content-Type: application/json", c.body); len(town.snapshot()) == 0 {
+		if got := serve(t, town, Options{}).post(t, "Content-Type: application/json", c.body); len(town.snapshot()) == 0 {
 			t.Errorf("%s: %v", c.body, got)
 		}
 	}
-}
-
-// hourlyStep is a step of an hour for all expiries, as a node has it from its settings.
-type hourlyStep struct{}
-
-func (hourlyStep) ExpiryStep() record.Step {
-	return record.Step{Seconds: 3600, BucketSeconds: 60, ForAll: true}
 }
 
 func TestExplicitExpiriesAreRoundedUnlessARequestStaysExact(t *testing.T) {
@@ -74,7 +72,8 @@ func TestExplicitExpiriesAreRoundedUnlessARequestStaysExact(t *testing.T) {
 		{`{"ID":"u1","segment":"a"}`, exact, 14 * day, true},
 	} {
 		var written atomic.Int32
-		town := newTown()
+		town := steppedTown(time.Hour)
+		town.step.ForAll = true
 		town.refuse = func(r fsm.Record) (fsm.Status, error) {
 			written.Add(1)
 			added := r.Expiry - town.now.Unix() - c.lifetime
@@ -84,7 +83,6 @@ func TestExplicitExpiriesAreRoundedUnlessARequestStaysExact(t *testing.T) {
 			return 0, nil
 		}
 		s := serve(t, town, Options{})
-		s.stepping = hourlyStep{}
 		if got := s.do(t, "POST", "/users", c.body, cmp.Or(c.header, "Accept: */*")); written.Load() == 0 {
 			t.Errorf("%s: %v", c.body, got)
 		}
@@ -123,14 +121,14 @@ func TestNeverIsNeitherRoundedNorTooFar(t *testing.T) {
 		`{"ID":"u1","segment":"a","expiresIn":"never","expiredSegment":1760864000}`: 0,
 	} {
 		var written atomic.Int32
-		town := newTown()
+		town := steppedTown(time.Hour)
 		town.refuse = func(r fsm.Record) (fsm.Status, error) {
 			if written.Add(1); !r.IsPermanent() {
 				t.Errorf("%s: %+v", body, r)
 			}
 			return 0, nil
 		}
-		if got := serve(t, town, Options{ExpiryStep: time.Hour}).post(t, "Content-Type: application/json", body); written.Load() != want {
+		if got := serve(t, town, Options{}).post(t, "Content-Type: application/json", body); written.Load() != want {
 			t.Errorf("%s: %d written, %v", body, written.Load(), got)
 		}
 	}

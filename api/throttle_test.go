@@ -11,16 +11,7 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
-
-	"headcount/node"
 )
-
-// throttleFunc is asked whether a request with additions is still ahead.
-type throttleFunc func(additions int) bool
-
-func (f throttleFunc) Throttle(_ []node.ShardIndex, additions int) func() bool {
-	return func() bool { return f(additions) }
-}
 
 func TestOnlyTheReplyIsDelayedAndNotForLong(t *testing.T) {
 	for _, c := range []struct {
@@ -31,7 +22,7 @@ func TestOnlyTheReplyIsDelayedAndNotForLong(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			town := newTown()
 			s := town.server()
-			s.throttling = throttleFunc(func(additions int) bool {
+			town.throttling = func(additions int) bool {
 				if additions != c.additions || len(town.mu.chunks) == 0 || len(town.mu.memberships) > 0 || s.bulkSlotsTaken() > 0 {
 					t.Fatalf("%+v waits with %d additions, before its removals, or with a slot", c, additions)
 				}
@@ -39,7 +30,7 @@ func TestOnlyTheReplyIsDelayedAndNotForLong(t *testing.T) {
 					s.Retire()
 				}
 				return true
-			})
+			}
 			var ctx fasthttp.RequestCtx
 			conn, _ := net.Pipe()
 			ctx.Init2(conn, nil, false)
@@ -64,12 +55,12 @@ func TestTheDelayEndsWhenTheClientLeaves(t *testing.T) {
 	conn := s.dial(t).(*net.TCPConn)
 	defer conn.Close()
 	var asked atomic.Int64
-	s.throttling = throttleFunc(func(int) bool {
+	s.town.throttling = func(int) bool {
 		if asked.Add(1) == 2 {
 			_ = conn.CloseWrite()
 		}
 		return true
-	})
+	}
 	const record = `{"ID":"u","segment":"s"}`
 	_, _ = io.WriteString(conn, requestText("POST", "/users", "["+strings.Repeat(record+",", 2000)+record+"]"))
 	if r := readReply(t, bufio.NewReader(conn), "POST"); r.status != 200 || asked.Load() > 20 {

@@ -19,8 +19,7 @@ import (
 // headerVersion is in the form that fasthttp keeps header names in.
 var headerVersion = []byte("Headcount-Version")
 
-// headerExact asks that the expiries which records state are not rounded. Older nodes ignore a header, whereas they
-// would refuse a query parameter, so a command can send it to any node.
+// headerExact asks that the expiries which records state are not rounded.
 const headerExact = "Headcount-Exact"
 
 // postUsers puts one membership, or many.
