@@ -145,23 +145,27 @@ func repeatFrame(r *rand.Rand, frames []frame) []frame {
 	return slices.Insert(frames, i, frames[i])
 }
 
-// saysTheSame reports whether two snapshots hold one state. A leaf can be written in several ways, and a snapshot
-// without members equals a snapshot of version 5 after its first frame. The older format has only one way.
+// saysTheSame reports whether two snapshots hold one state. Leaves and histograms can be written in several ways, so the
+// digest in the last frame stands for them.
 func saysTheSame(a, b []byte) bool {
-	var written [2]bytes.Buffer
+	var states [2][]byte
 	for i, data := range [][]byte{a, b} {
 		m := fsm.New(shardConfig)
-		m.WriteOlderWhile(func() bool { return true })
 		if restore(m, data) != nil {
 			return false
 		}
 		write, release := m.Freeze()
 		defer release()
-		if write(&written[i]) != nil {
+		var written bytes.Buffer
+		if write(&written) != nil {
 			return false
 		}
+		frames := splitFrames(written.Bytes())[1:] // the first has the number of leaves
+		frames = slices.DeleteFunc(frames, func(f frame) bool { return f.kind == 'L' || f.kind == 'N' })
+		seal(frames)
+		states[i] = joinFrames(frames)
 	}
-	return bytes.Equal(written[0].Bytes(), written[1].Bytes())
+	return bytes.Equal(states[0], states[1])
 }
 
 // Whatever is done to a snapshot, it is refused, nothing panics, and the machine
@@ -179,7 +183,9 @@ func TestDamagedSnapshotIsRefused(t *testing.T) {
 		snapshotOf(t, newReplica(shardConfig).Machine),
 		snapshotOf(t, small.Machine),
 		snapshotOf(t, busyShard(t).Machine),
-		snapshotOf(t, older(busyShard(t)).Machine),
+		keptSnapshot(t, "snapshot.v5"),
+		keptSnapshot(t, "snapshot.v6"),
+		keptSnapshot(t, "snapshot.v7"),
 	}
 	target := newShard(t)
 	target.write(noon, put("ann", "news", noon+9*minute), put("zoe", "RU", noon+minute))

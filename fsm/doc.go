@@ -38,7 +38,7 @@
 // # Concurrency
 //
 // Raft calls Apply, Snapshot and Restore (or Install) from one goroutine, and Persist from another while Apply
-// goes on. UseSpool, OnSplit, WriteOlderWhile and NoteExcluded are called before the machine is in use, and Fork
+// goes on. UseSpool, OnSplit and NoteExcluded are called before the machine is in use, and Fork
 // needs the machine to itself. One goroutine at a time may call SpoolOutbox. Any goroutine may call the other methods.
 //
 // One lock protects the state. Readers hold it shared, and a [Preparation] or [Machine.Reclaim] holds it

@@ -94,10 +94,10 @@ func FuzzRestore(f *testing.F) {
 		f.Add(data)
 		f.Add(data[:len(data)/2])
 	}
-	f.Add(snapshotOf(f, older(listShard(f)).Machine))
-	for _, older := range []bool{false, true} {
-		_, prepared := preparedChild(f, older)
-		f.Add(prepared)
+	_, prepared := preparedChild(f)
+	f.Add(prepared)
+	for name := range keptShards(f) {
+		f.Add(keptSnapshot(f, name))
 	}
 	f.Add([]byte("E\xff\xff\xff\x03"))
 	corpus.Add(f)

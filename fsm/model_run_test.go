@@ -87,7 +87,6 @@ func newModelRun(t testing.TB, draw draws) *modelRun {
 		fingerprints: map[uint64]string{},
 		tally:        map[string]int{},
 	}
-	tr.leader.WriteOlderWhile(func() bool { return len(tr.log)%4 == 0 })
 	tr.leader.NoteExcluded(isExcluded)
 	tr.spools = tr.draw.below(2) == 0
 	if tr.spools {

@@ -106,7 +106,6 @@ func TestPreparedSplitEqualsUnprepared(t *testing.T) {
 	for seed := range uint64(trials) {
 		c := newLargeModel(t, seed, []int{20_000, 2_000, 20_000, 10}[seed%4], 9)
 		c.permanent = seed%5 < 3
-		c.WriteOlderWhile(func() bool { return seed%3 == 0 })
 		for range 6 {
 			c.write(3_000)
 			c.churn()
@@ -167,13 +166,12 @@ func TestSplitHasTheDigestsOfEarlierReleases(t *testing.T) {
 	}
 }
 
-// preparedChild returns a child with the number of shardConfig, and its snapshot of version 8 or 9. That has members that
+// preparedChild returns a child with the number of shardConfig, and its first snapshot. That has members that
 // were moved, added, renewed, removed, drained and emptied.
-func preparedChild(t testing.TB, older bool) (*shard, []byte) {
+func preparedChild(t testing.TB) (*shard, []byte) {
 	config, draft := shardConfig, new(bytes.Buffer)
 	config.Shard--
 	parent := &shard{t: t, replica: newReplica(config)}
-	parent.WriteOlderWhile(func() bool { return older })
 	parent.propose(shardSettings)
 	writeAll := func(record func(id string) fsm.Record) {
 		for _, id := range busyIDs {

@@ -1,9 +1,11 @@
 package fsm_test
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"headcount/fsm"
@@ -42,20 +44,30 @@ func uploadShard(t testing.TB) *shard {
 	return s
 }
 
-// A program that was upgraded restores what its predecessors wrote. Never write these files anew: add one for a new
-// format, from the release that brings it.
-func TestRestoreOfKeptSnapshot(t *testing.T) {
-	child, _ := preparedChild(t, false)
-	kept := map[string]*shard{
+// keptShards returns the state that each snapshot in testdata holds. There is one of each format, and those of child and of
+// format 8 come from a prepared split. Never write these files anew: add one for a new format, from the release that brings it.
+func keptShards(t testing.TB) map[string]*shard {
+	child, _ := preparedChild(t)
+	return map[string]*shard{
 		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v7": splitShard(t), "snapshot.v8": child,
 		"snapshot.v9": listShard(t), "child.v9": child, "snapshot.v10": permanentShard(t), "snapshot.v11": orderedShard(t),
 		"snapshot.v12": uploadShard(t),
 	}
-	for name, s := range kept {
-		data, err := os.ReadFile(filepath.Join("testdata", name))
-		if err != nil {
-			t.Fatal(err)
-		}
+}
+
+func keptSnapshot(t testing.TB, name string) []byte {
+	t.Helper()
+	data, err := os.ReadFile(filepath.Join("testdata", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return data
+}
+
+// A program that was upgraded restores what its predecessors wrote.
+func TestRestoreOfKeptSnapshot(t *testing.T) {
+	for name, s := range keptShards(t) {
+		data := keptSnapshot(t, name)
 		if format := splitFrames(data)[0].payload[0]; filepath.Ext(name) != fmt.Sprint(".v", format) {
 			t.Errorf("%s has format %d", name, format)
 		}
@@ -67,5 +79,23 @@ func TestRestoreOfKeptSnapshot(t *testing.T) {
 			t.Errorf("%s has the digest %016x, want %016x", name, got, want)
 		}
 		wantSame(t, restored.Machine, s.restored(shardConfig.Shard).Machine) // loaded order values take more memory than written ones
+	}
+}
+
+func TestKeptSnapshotWithAnyByteChangedOrCutOffIsRefused(t *testing.T) {
+	t.Parallel()
+	target := newReplica(shardConfig)
+	for name := range keptShards(t) {
+		data := keptSnapshot(t, name)
+		for i := range data {
+			changed := slices.Clone(data)
+			changed[i] ^= 1
+			if err := restore(target.Machine, changed); !errors.Is(err, fsm.ErrSnapshot) {
+				t.Fatalf("%s with byte %d changed: %v, want ErrSnapshot", name, i, err)
+			}
+			if err := restore(target.Machine, data[:i]); !errors.Is(err, fsm.ErrSnapshot) {
+				t.Fatalf("the first %d bytes of %s: %v, want ErrSnapshot", i, name, err)
+			}
+		}
 	}
 }

@@ -42,12 +42,6 @@ func listShard(t testing.TB) *shard {
 	return s
 }
 
-// older makes a shard write the snapshots of versions 5 to 8.
-func older(s *shard) *shard {
-	s.WriteOlderWhile(func() bool { return true })
-	return s
-}
-
 var busyIDs = []string{"ann", "bob", "cid", "dot", "eve", "fay"}
 
 // wantSame compares all that can be read from two machines, digests included.
@@ -271,15 +265,5 @@ func TestSweepMakesTheIndexesAfterARestore(t *testing.T) {
 	without := restored.UsedBytes()
 	if restored.Reclaim(t.Context()); restored.UsedBytes()-without < 4*60_000 {
 		t.Errorf("%d bytes are used, and %d after the sweep", without, restored.UsedBytes())
-	}
-}
-
-func TestOlderSnapshotsHaveOnlyTheOlderFrames(t *testing.T) {
-	_, prepared := preparedChild(t, true)
-	for version, data := range map[byte][]byte{5: snapshotOf(t, older(busyShard(t)).Machine), 6: snapshotOf(t, older(listShard(t)).Machine), 8: prepared} {
-		frames := splitFrames(data)
-		if frames[0].payload[0] != version || slices.ContainsFunc(frames, func(f frame) bool { return strings.IndexByte("HSMCDOPTE", f.kind) < 0 }) {
-			t.Errorf("this is not version %d: %q", version, frames)
-		}
 	}
 }
