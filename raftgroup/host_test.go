@@ -15,7 +15,7 @@ import (
 func (g *replicas) hosted(id string) Options {
 	o := g.options(id)
 	var err error
-	if o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, Shares: func() bool { return true }, SnapshotRate: g.snapshotRate}); err != nil {
+	if o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, SnapshotRate: g.snapshotRate}); err != nil {
 		g.t.Fatal(err)
 	}
 	return o

@@ -20,7 +20,7 @@ func startWithDisks(t *testing.T, n int) *replicas {
 	for i := range n {
 		o, lock := g.options(fmt.Sprint("n", i+1)), new(sync.Mutex)
 		var err error
-		o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, Shares: func() bool { return false }})
+		o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address})
 		must(t, err)
 		o.Host.journal, err = logstore.OpenJournal(o.Dir, func(int) bool {
 			lock.Lock()

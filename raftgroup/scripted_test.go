@@ -41,7 +41,7 @@ func startScripted(t *testing.T, kind LogStoreKind) *scripted {
 	s := &scripted{t: t, group: noReplicas(t, testLogger(t)), kind: kind}
 	o := s.group.options("n1")
 	hub := link.NewHub(link.HubOptions{
-		Port: o.Transport, Address: o.Address, Shares: func() bool { return false },
+		Port: o.Transport, Address: o.Address,
 		Pools: func(int) bool { s.attempts.Add(1); return s.shared },
 	})
 	var err error

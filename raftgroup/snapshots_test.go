@@ -31,15 +31,12 @@ func TestSnapshotsKeepToTheirBudgetOfWrites(t *testing.T) {
 		for _, c := range []struct {
 			bytesMin  int64
 			replayMax time.Duration
-			upgraded  bool
 			want      bool
 		}{
-			{1, time.Hour, true, bytes >= size},
-			{1, time.Nanosecond, true, bytes >= size/2},
-			{1, time.Nanosecond, false, bytes >= size},
-			{bytes + 1, time.Nanosecond, true, false},
+			{1, time.Hour, bytes >= size},
+			{1, time.Nanosecond, bytes >= size/2},
+			{bytes + 1, time.Nanosecond, false},
 		} {
-			r.options.Upgraded = func() bool { return c.upgraded }
 			if due, _ := r.snapshotDue(c.bytesMin, c.replayMax); due != c.want {
 				t.Fatalf("%+v: after %d bytes of log and a snapshot of %d, the next is due: %v", c, bytes, size, due)
 			}

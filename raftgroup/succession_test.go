@@ -56,7 +56,7 @@ func startFirewalled(t *testing.T, n int, timeout time.Duration) *firewalled {
 		o := g.optionsAt(id, rafttest.Listen(t), func(ctx context.Context, address string) (net.Conn, error) { return g.dial(ctx, id, address) })
 		o.HeartbeatTimeout, o.ElectionTimeout, o.LeaderLeaseTimeout = timeout, timeout, timeout
 		var err error
-		o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address, Shares: func() bool { return true }})
+		o.Host, err = OpenHost(HostOptions{Dir: o.Dir, Transport: o.Transport, Address: o.Address})
 		must(t, err)
 		g.node[id] = g.run(o)
 		g.all = append(g.all, g.node[id])

@@ -44,13 +44,13 @@ func (t *Transport) hear(heartbeat *raft.AppendEntriesRequest) (term uint64) {
 	return heartbeat.Term
 }
 
-// sendHeartbeat sends a heartbeat with the next [pulse], or by itself while an earlier version may get it.
+// sendHeartbeat sends a heartbeat with the next [pulse], or by itself if there is no hub.
 func (t *Transport) sendHeartbeat(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	if !t.leads(args.Term) {
 		t.quiet.heard(id, 0) // Raft stops its heartbeats only once the held request has returned
 		return raft.ErrNotLeader
 	}
-	if !t.options.Hub.shares() {
+	if t.options.Hub == nil {
 		return t.NetworkTransport.AppendEntries(id, target, args, resp)
 	}
 	term, commit, err := t.beat(id, args)

@@ -103,7 +103,7 @@ func (g *replicas) start(id raft.ServerID, fence Fence) *replica {
 
 	g.addresses.Store(string(id), ln.Addr().String())
 	port := rafttest.NewPort(string(id), ln, nil)
-	hub := NewHub(HubOptions{Port: port, Address: g.address, Shares: func() bool { return true }, Pools: func(int) bool { return false }})
+	hub := NewHub(HubOptions{Port: port, Address: g.address, Pools: func(int) bool { return false }})
 	stopped, stop := context.WithCancel(context.Background())
 	r := &replica{id: id, machine: new(raft.MockFSM)}
 	r.transport, err = New(stopped, Options{

@@ -1,7 +1,6 @@
 package link
 
 import (
-	"math"
 	"testing"
 	"time"
 
@@ -52,14 +51,4 @@ func TestALateTimeoutNowDeposesNobody(t *testing.T) {
 	must(t, leader.DemoteVoter(target, 0, 0).Error())
 	g.write("x")
 	wantRefused("to a nonvoter", leader)
-}
-
-// Earlier versions hand the target's question to Raft.
-func TestRaftItselfDoesNotDenyATransfer(t *testing.T) {
-	t.Parallel()
-	g := startReplicas(t, "n1")
-	query := &raft.RequestPreVoteRequest{RPCHeader: rafttest.Header("n2"), Term: transferQueryTerm, LastLogTerm: math.MaxUint64}
-	_, err := ask[raft.RequestPreVoteResponse](t.Context(), g.all[0].transport.deliver, raft.RPC{Command: query})
-	must(t, err)
-	g.write("x")
 }

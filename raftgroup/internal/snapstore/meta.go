@@ -22,7 +22,7 @@ import (
 type meta struct {
 	raft.SnapshotMeta
 	// The checksums of the state. Processors have an instruction for CRC32C, and Raft's own, a CRC64, would take as long
-	// as all the rest of a snapshot. Older programs know only that one.
+	// as all the rest of a snapshot. It is read only from snapshots that have no other.
 	CRC    []byte `json:",omitempty"`
 	CRC32C []byte `json:",omitempty"`
 }

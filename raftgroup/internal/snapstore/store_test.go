@@ -99,37 +99,35 @@ func TestSnapshotThatCannotBeEnded(t *testing.T) {
 	requireNoFiles(t, filepath.Join(dir, "snapshots"))
 }
 
-// Older programs have Raft's store. Each finds a flipped bit in what the other has written.
-func TestSnapshotsAreExchangedWithRaftsStore(t *testing.T) {
+func TestAChangedStateIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	theirs, theirErr := raft.NewFileSnapshotStoreWithLogger(dir, 9, hclog.NewNullLogger())
-	ours, err := Open(dir, hclog.NewNullLogger())
-	if err := errors.Join(err, theirErr); err != nil {
+	// Raft's file store wrote this snapshot, with only a CRC64, as the first releases did.
+	if err := os.CopyFS(dir, os.DirFS("testdata/crc64")); err != nil {
 		t.Fatal(err)
 	}
-	defer ours.Close()
-	for _, c := range []struct {
-		from, to raft.SnapshotStore
-		upgraded bool
-	}{{theirs, ours, false}, {ours, theirs, false}, {ours, ours, true}} {
-		ours.Upgraded = func() bool { return c.upgraded }
-		sink := createSnapshot(t, c.from)
-		_, err := sink.Write([]byte("state"))
-		if err := errors.Join(err, sink.Close()); err != nil {
-			t.Fatal(err)
-		}
-		meta, reader, err := c.to.Open(sink.ID())
+	store, err := Open(dir, hclog.NewNullLogger())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer store.Close()
+	sink := createSnapshot(t, store)
+	_, err = sink.Write([]byte("state"))
+	if err := errors.Join(err, sink.Close()); err != nil {
+		t.Fatal(err)
+	}
+	for checksum, id := range map[string]string{"CRC64": "1-1-1799176076151", "CRC32C": sink.ID()} {
+		meta, reader, err := store.Open(id)
 		if err != nil {
-			t.Fatalf("%T to %T: %v", c.from, c.to, err)
+			t.Fatalf("%s: %v", checksum, err)
 		}
 		if data, err := io.ReadAll(reader); errors.Join(err, reader.Close()) != nil || string(data) != "state" || meta.Size != 5 {
-			t.Errorf("%T to %T: %q of %d bytes, %v", c.from, c.to, data, meta.Size, err)
+			t.Errorf("%s: %q of %d bytes, %v", checksum, data, meta.Size, err)
 		}
-		if err := os.WriteFile(filepath.Join(ours.dir, sink.ID(), stateFile), []byte("stAte"), 0o600); err != nil {
+		if err := os.WriteFile(filepath.Join(store.dir, id, stateFile), []byte("stAte"), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, _, err := c.to.Open(sink.ID()); err == nil {
-			t.Errorf("%T opens a damaged snapshot of %T", c.to, c.from)
+		if _, _, err := store.Open(id); err == nil {
+			t.Errorf("%s: a damaged snapshot is opened", checksum)
 		}
 	}
 }
