@@ -58,7 +58,7 @@ func TestAPendingReplacementIsNotCopiedTwice(t *testing.T) {
 	pending.Number, later.Number = 5, 6
 	for _, entries := range [][]fsm.Record{{pending}, {pending, later}} {
 		log := copytest.NewLog(1)
-		log.PartCount, log.Unheard = 1, pending.Number
+		log.Unheard = pending.Number
 		log.Append(copytest.Listing("own", 1, 3, farOff)...)
 		stop := lead(t, sink, testStream, log)
 		log.Drain(t)
@@ -79,7 +79,7 @@ func TestAReplacementThatIsLeftOutCountsAsIncomplete(t *testing.T) {
 	doubtful.Number = 1
 	for _, r := range []fsm.Record{put("ann", "list", farOff), doubtful} {
 		log := copytest.NewLog(1)
-		log.PartCount, log.Unheard = 1, doubtful.Number
+		log.Unheard = doubtful.Number
 		log.Append(copytest.Listing("own", 1, 3, farOff)...)
 		stop := lead(t, sink, testStream, log)
 		log.Drain(t)

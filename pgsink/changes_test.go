@@ -33,7 +33,9 @@ func runFeedModel(t *testing.T, seed uint64) {
 	w, draw := newWatching(t, 2), rand.New(rand.NewPCG(seed, 67))
 	mustMigrate(t, w.URL)
 	overtakes := seed%4 != 0
-	w.Shards[0].InTurn, w.Shards[1].InTurn = !overtakes, !overtakes
+	if !overtakes {
+		dropDrafts(t, w.URL)
+	}
 	mayBeErased := func(id string) bool { return !overtakes || strings.HasPrefix(id, "user-1") }
 	pgtest.Exec(t, w.URL, modelFaults)
 	url := w.URL + []string{"&default_query_exec_mode=exec", ""}[seed%2]

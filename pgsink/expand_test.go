@@ -1,7 +1,6 @@
 package pgsink
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -53,34 +52,18 @@ type splitLog struct {
 
 func (l splitLog) Owns(entry uint64, id []byte) bool { return entry < l.at || string(id) != "moved" }
 
-// unnumbered is an outbox whose batches have no Indexes.
-type unnumbered struct{ Outbox }
-
-func (o unnumbered) Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error) {
-	b, err := o.Outbox.Next(ctx, after, rowsMax)
-	b.Indexes = nil
-	return b, err
-}
-
 // TestASplitBetweenChanges: in one batch, each change reaches the users that the shard had at its entry.
 func TestASplitBetweenChanges(t *testing.T) {
 	t.Parallel()
-	for _, numbered := range []bool{true, false} {
-		t.Run(fmt.Sprint("with indexes: ", numbered), func(t *testing.T) {
-			url, l := pgtest.NewDatabase(t), copytest.NewLog(1)
-			l.EntriesMax = 4
-			l.Append(put("moved", "a", 1), put("moved", "b", 2), put("stays", "a", 3), put("stays", "b", 4))
-			l.Append(empty("a"))
-			var outbox Outbox = splitLog{l, l.Append(empty("b"))}
-			l.Append(put("stays", "a", 5))
-			if !numbered {
-				outbox = unnumbered{outbox}
-			}
-			lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
-			pgtest.Eventually(t, "the outbox drained", l.IsDrained)
-			copytest.RequireEqual(t, usersTable(t, url), memberships{{"moved", "b"}: 2, {"stays", "a"}: 5})
-		})
-	}
+	url, l := pgtest.NewDatabase(t), copytest.NewLog(1)
+	l.EntriesMax = 4
+	l.Append(put("moved", "a", 1), put("moved", "b", 2), put("stays", "a", 3), put("stays", "b", 4))
+	l.Append(empty("a"))
+	outbox := splitLog{l, l.Append(empty("b"))}
+	l.Append(put("stays", "a", 5))
+	lead(t, mustOpen(t, url, testOptions(t)), testStream, outbox)
+	pgtest.Eventually(t, "the outbox drained", l.IsDrained)
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{"moved", "b"}: 2, {"stays", "a"}: 5})
 }
 
 // TestSmallAndLargeSegmentsKeepTheirOrder: in a backlog, changes that fold alternate with those that need a job.

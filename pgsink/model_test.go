@@ -33,9 +33,12 @@ func TestModel(t *testing.T) {
 // runModel has the Sinks write to sinkURL, and looks at the same database at url.
 func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	outbox, model, suppressed := copytest.NewLog(seed), memberships{}, suppressions{}
-	outbox.AckHook, outbox.InTurn = ackedAtMostCursor(t, url, testStream), seed == 4
-	outbox.PartCount = seed % 2 // with receipts and notes of erasures
+	outbox.AckHook = ackedAtMostCursor(t, url, testStream)
 	mustMigrate(t, url)
+	overtakes := seed != 4
+	if !overtakes {
+		dropDrafts(t, url)
+	}
 	pgtest.Exec(t, url, modelFaults)
 	defer pgtest.Exec(t, url, `DROP FUNCTION fail CASCADE`)
 	// A whole segment takes one transaction, and several.
@@ -44,7 +47,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	draw := rand.New(rand.NewPCG(seed, 7))
 	stopLeaders := compete(t, nodes, outbox, seed, 0)
 	defer func() { stopLeaders() }()
-	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), !outbox.InTurn, nodes); round++ {
+	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), overtakes, nodes); round++ {
 		rows, drainFirst := modelEntry(draw, round, func() int64 { return []int64{copytest.Epoch, farOff}[draw.IntN(2)] + draw.Int64N(1000) })
 		if drainFirst {
 			outbox.Drain(t)

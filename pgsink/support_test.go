@@ -36,6 +36,12 @@ func mustMigrate(t testing.TB, url string) {
 	}
 }
 
+// dropDrafts leaves a database that takes no large lists, like one whose role may not use that table.
+func dropDrafts(t testing.TB, url string) {
+	t.Helper()
+	pgtest.Exec(t, url, `DROP TABLE headcount_drafts`)
+}
+
 func cursorOf(t *testing.T, url string, st Stream) uint64 {
 	t.Helper()
 	return uint64(pgtest.Query[int64](t, url, `SELECT index FROM headcount_cursor WHERE incarnation = $1 AND shard = $2`, st.Incarnation, int32(st.Shard)))

@@ -68,7 +68,7 @@ func TestSuppressionIsKeptWhenItsErasureIsRefused(t *testing.T) {
 	}
 }
 
-func TestSchemaOfTheReleasesStaysUntilSuppressionsCanBeKept(t *testing.T) {
+func TestSchemaOfTheReleasesStaysUntilAUserIsSuppressed(t *testing.T) {
 	t.Parallel()
 	url, outbox := pgtest.NewDatabase(t), copytest.NewLog(1)
 	mustMigrate(t, url)
@@ -84,14 +84,9 @@ func TestSchemaOfTheReleasesStaysUntilSuppressionsCanBeKept(t *testing.T) {
 		requireVersion(t, url, version)
 	}
 	write(migrate.Released, put("ann", "s", farOff), put("bob", "s", farOff))
-	outbox.Older.Store(true)
-	write(migrate.Released, suppress("ann", farOff))
-	outbox.Older.Store(false)
 	write(migrate.Suppressions, suppress("bob", farOff))
-	outbox.Older.Store(true)
-	write(migrate.Suppressions, suppress("cid", farOff))
-	copytest.RequireEqual(t, usersTable(t, url), memberships{})
-	requireSuppressions(t, s, suppressions{"bob": farOff, "cid": farOff})
+	copytest.RequireEqual(t, usersTable(t, url), memberships{{"ann", "s"}: farOff})
+	requireSuppressions(t, s, suppressions{"bob": farOff})
 }
 
 func TestNodesKeepSuppressionsAfterAnotherRoleHasMigrated(t *testing.T) {

@@ -50,7 +50,7 @@ type Facts struct {
 	Now                 int64
 	Certain             bool // Now can be trusted
 
-	// Stamp is a clock in microseconds that is kept ahead of the stamps of all events. It is 0 while older nodes take part.
+	// Stamp is a clock in microseconds that is kept ahead of the stamps of all events.
 	Stamp int64
 
 	WebhooksHeld, WebhooksAnew bool // see the cluster's document

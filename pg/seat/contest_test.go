@@ -19,7 +19,6 @@ func TestWhoMayTakeOver(t *testing.T) {
 		looks    string // a letter for each: the other cluster is "a"live or "s"till, the "o"wn cursor moves, or the look "f"ails
 		record   *finding.Record
 		insists  bool
-		mixed    bool
 		want     bool
 	}{
 		"a successor":                    {database: other, looks: "ssssss", want: true},
@@ -34,11 +33,10 @@ func TestWhoMayTakeOver(t *testing.T) {
 		"displaced and dismissed":        {database: displacing, looks: "sasssss", record: dismissedAt(seenAt), want: true},
 		"alive since the dismissal":      {database: other, looks: "sasssss", record: dismissedAt(seenAt - 1)},
 		"the other has copied nothing":   {database: idle, looks: "ssssss", want: true},
-		"a rolling upgrade":              {database: released, looks: "so", mixed: true, want: true},
 		"an upgrade of all nodes":        {database: released, looks: "ssssss", want: true},
 		"upgraded copies of the disks":   {database: released, looks: "ssossssss"},
 	} {
-		seen := contest{insisted: c.insists, isMixed: c.mixed}
+		seen := contest{insisted: c.insists}
 		for i, look := range c.looks {
 			switch look {
 			case 'a':

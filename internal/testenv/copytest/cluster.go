@@ -42,6 +42,7 @@ func NewCluster(t *testing.T, shards int) *Cluster {
 	c := &Cluster{T: t, URL: pgtest.NewDatabase(t), facts: feed.Facts{Incarnation: Incarnation, Bucket: Bucket, PurgeWithin: 86400, Certain: true, Stamp: 1}}
 	for i := range shards {
 		l := NewLog(uint64(i))
+		l.PartCount = uint64(shards)
 		l.OwnsUser = func(id []byte) bool { return int(id[len(id)-1])%shards == i }
 		c.Shards = append(c.Shards, l)
 	}

@@ -21,11 +21,9 @@ type Log struct {
 	EntriesMax int                                           // in one batch; 0: drawn each time
 	OwnsUser   func(id []byte) bool                          // nil: every user
 	Parents    map[uint32]uint64                             // see After
-	PartCount  uint64                                        // see Parts
+	PartCount  uint64                                        // see Parts; at first 1
 	Unheard    uint64                                        // the Revision after a Sync
 	revision   atomic.Uint64
-	Older      atomic.Bool  // some node runs an older release
-	InTurn     bool         // not all nodes know large lists
 	Now        atomic.Int64 // the time of new entries
 
 	sync.Mutex
@@ -42,7 +40,7 @@ type Log struct {
 
 // NewLog returns an empty log.
 func NewLog(seed uint64) *Log {
-	return &Log{changed: make(chan struct{}), draw: rand.New(rand.NewPCG(seed, seed))}
+	return &Log{PartCount: 1, changed: make(chan struct{}), draw: rand.New(rand.NewPCG(seed, seed))}
 }
 
 // Append adds an entry; like in a Raft log, indexes may be left out.
@@ -57,7 +55,7 @@ func (l *Log) Append(rows ...fsm.Record) uint64 {
 	return l.Last
 }
 
-// Next implements pgsink.ClusterOutbox.
+// Next implements pgsink.Outbox.
 func (l *Log) Next(ctx context.Context, after uint64, rowsMax int) (fsm.OutboxBatch, error) {
 	for {
 		l.Lock()
@@ -94,32 +92,29 @@ func (l *Log) Cut(after uint64, rowsMax int) (b fsm.OutboxBatch) {
 	return b
 }
 
-// Acked implements pgsink.ClusterOutbox.
+// Acked implements pgsink.Outbox.
 func (l *Log) Acked() uint64 {
 	l.Lock()
 	defer l.Unlock()
 	return l.acked
 }
 
-// TakesLargeLists implements pgsink.ClusterOutbox.
-func (l *Log) TakesLargeLists() bool { return !l.Older.Load() && !l.InTurn }
-
-// After implements pgsink.ClusterOutbox.
+// After implements pgsink.Outbox.
 func (l *Log) After() map[uint32]uint64 { return l.Parents }
 
-// Parts returns l.PartCount, in place of the method Parts of a node's outbox.
+// Parts implements pgsink.Outbox.
 func (l *Log) Parts(uint64) uint64 { return l.PartCount }
 
-// Revision stands in for the method Revision of a node's outbox.
+// Revision implements pgsink.Outbox.
 func (l *Log) Revision() uint64 { return l.revision.Load() }
 
-// Sync stands in for the method Sync of a node's outbox. It sets the revision to Unheard.
+// Sync implements pgsink.Outbox. It sets the revision to Unheard.
 func (l *Log) Sync(context.Context) error {
 	l.revision.Store(l.Unheard)
 	return nil
 }
 
-// Owns implements pgsink.ClusterOutbox.
+// Owns implements pgsink.Outbox.
 func (l *Log) Owns(_ uint64, id []byte) bool { return l.OwnsUser == nil || l.OwnsUser(id) }
 
 // Reach returns the last index, as for a log whose leaders have all acknowledged something.
@@ -129,14 +124,14 @@ func (l *Log) Reach(context.Context) (uint64, error) {
 	return l.Last, nil
 }
 
-// Dropped implements pgsink.ClusterOutbox.
+// Dropped implements pgsink.Outbox.
 func (l *Log) Dropped() uint64 {
 	l.Lock()
 	defer l.Unlock()
 	return l.dropped
 }
 
-// Ack implements pgsink.ClusterOutbox.
+// Ack implements pgsink.Outbox.
 func (l *Log) Ack(ctx context.Context, index uint64) error {
 	l.Lock()
 	l.Acking++
@@ -194,17 +189,17 @@ func (l *Log) IsDrained() bool {
 // HashKey is the hash key of every Log.
 var HashKey = [16]byte{0: 0x5e, 15: 0xed}
 
-// HashKey implements pgsink.ClusterOutbox.
+// HashKey implements pgsink.Outbox.
 func (l *Log) HashKey() [16]byte { return HashKey }
 
-// HasOlderNodes implements pgsink.ClusterOutbox.
-func (l *Log) HasOlderNodes() bool { return l.Older.Load() }
-
-// Resynced implements pgsink.ClusterOutbox.
+// Resynced implements pgsink.Outbox.
 func (l *Log) Resynced() uint64 { return 0 }
 
-// Overtaken implements pgsink.ClusterOutbox.
+// Overtaken implements pgsink.Outbox.
 func (l *Log) Overtaken(uint64) {}
+
+// FailsAt implements pgsink.Outbox.
+func (l *Log) FailsAt(string) {}
 
 // Drain waits until all entries are acknowledged, for as long as that goes on.
 func (l *Log) Drain(t testing.TB) {

@@ -13,8 +13,8 @@ import (
 )
 
 // The schema versions at which a database may stay. A node does not copy to a schema that is newer than its own. So a database
-// stays at one of these versions until the cluster needs more, which lets older nodes take part in an upgrade, and allows a
-// downgrade.
+// stays at one of these versions until the cluster needs more, and the copy goes on under a role that
+// may not migrate.
 const (
 	Released     = 6
 	Suppressions = 7
