@@ -112,8 +112,7 @@ func TestConsoleShowsTheRepliesOfOtherReleases(t *testing.T) {
 	b.Shows(".behind", " −7")
 	b.SeesTexts(".lag", "^−7 means that a copy is 7 entries behind")
 
-	alter(`delete s.findings; delete s.nodes[0].vitals`)
-	b.Sees("not known: n1 runs a release without findings")
+	alter(`delete s.nodes[0].vitals`)
 	b.SeesTexts(".nodes td", "^This node reports no measurements[^|]*$")
 	b.SeesTexts(".totals div", `Writes a second–\|`)
 }

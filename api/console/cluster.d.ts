@@ -3,7 +3,7 @@ declare namespace Cluster {
   interface Status {
     cluster: { name: string; incarnation: string; leader: string };
     answeredBy: string;
-    findings?: Finding[]; // a load balancer may pass the request to a node of an older release
+    findings: Finding[];
     nodes: Node[];
     shards: Shard[];
     tick: { last: number; next: number };

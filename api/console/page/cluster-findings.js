@@ -15,7 +15,6 @@ export function verdict(fresh) {
   /** @type {(colour: string, text: string) => HTMLElement} */
   const line = (colour, text) => h("p", { class: `verdict ${colour}` }, text);
   if (!fresh) return line("warn", "The state of the cluster is not known.");
-  if (!fresh.findings) return line("warn", `The state of the cluster is not known: ${fresh.answeredBy} runs a release without findings.`);
   if (!fresh.findings.length) return line("good", "Nothing needs attention.");
   return line(colourOf(fresh.findings[0]), counted(problems(fresh.findings).length, "finding")); // the worst is first
 }

@@ -40,12 +40,12 @@ function identity(n) {
 /** @type {(n: Cluster.Node, columns: Column[]) => HTMLElement[]} */
 function vitalCells({ id, alive, vitals }, columns) {
   if (vitals) return columns.map((c) => h("td", { "data-title": c.title }, c.cell(vitals, id)));
-  const why = alive ? "This node reports no measurements: it is starting, is stalled, or runs an older release." : "There are no measurements until this node answers.";
+  const why = alive ? "This node reports no measurements: it is starting, or is stalled." : "There are no measurements until this node answers.";
   return [h("td", { colspan: columns.length, class: "faint" }, why)];
 }
 
 /** @type {(status: Cluster.Status) => Column[]} */
-function columnsOf({ findings = [], shards, copy }) {
+function columnsOf({ findings, shards, copy }) {
   const writes = trends((v) => v.writesPerSecond, 10);
   const commits = trends((v) => v.commit?.p99Ms, 10);
   const lags = trends((v) => v.postgres?.seconds, 10);

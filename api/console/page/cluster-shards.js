@@ -17,7 +17,7 @@ export const membershipsOf = (/** @type {Cluster.Shard} */ s) => s.replicas.find
  * shardGrid has a row for each shard and a column for each node.
  * @param {Cluster.Status} status
  */
-export function shardGrid({ nodes, shards, copy, findings = [] }) {
+export function shardGrid({ nodes, shards, copy, findings }) {
   const kinds = shards.map((s) => nodes.map((n) => kindsOf(s, n)));
   const present = new Set(kinds.flat(2));
   /** @type {(s: Cluster.Shard, id: string) => boolean} */

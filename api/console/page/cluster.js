@@ -52,7 +52,7 @@ export function clusterView() {
 function describe(status) {
   const { cluster, answeredBy, nodes, tick } = status;
   return [
-    findingList(status.findings ?? []),
+    findingList(status.findings),
     facts("totals", totals(status)),
     h("h2", {}, "Nodes"),
     nodeTable(status),

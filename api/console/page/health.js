@@ -13,10 +13,10 @@ const watchMs = 5000;
 export async function watchHealth(element, signal) {
   signal.addEventListener("abort", () => show(element));
   while (!signal.aborted) {
-    /** @type {{findings?: {severity: string}[]} | undefined} */
+    /** @type {{findings: {severity: string}[]} | undefined} */
     const status = element.hidden ? undefined : await get("cluster", { signal }).catch(() => undefined);
     if (status) {
-      const critical = status.findings?.filter((f) => f.severity === "critical").length;
+      const critical = status.findings.filter((f) => f.severity === "critical").length;
       const link = h("a", { href: "#cluster" }, "See what is wrong");
       show(element, critical ? [`Headcount has ${counted(critical, "critical problem")}. Tell your administrator. `, link] : []);
     }
