@@ -59,10 +59,25 @@ func TestATokenSeesOnlyItsTitlesWhateverAFindingSays(t *testing.T) {
 
 func TestATokenSeesOnlyItsProtectedSegments(t *testing.T) {
 	const key = "write.protected_segments"
-	status := node.Status{Settings: map[string]string{key: config.Titles(oddTitle + "\nbuyers\n").String()}}
+	protected := config.Titles(oddTitle + "\nbuyers\n")
+	status := node.Status{Settings: map[string]string{key: protected.String()}, ProtectedSegments: protected}
 	got, _ := statusFor(t, status, readsAds)
 	if want := config.Titles(oddTitle + "\n…\n").String(); got.Settings[key] != want {
 		t.Errorf("got %s, want %s", got.Settings[key], want)
+	}
+}
+
+func TestATokenIsToldOnlyItsProtectedSegments(t *testing.T) {
+	town := newTown()
+	town.protected = config.Titles(oddTitle + "\nbuyers\n")
+	s := serve(t, town, Options{})
+	as := s.withTokens()
+	for token, want := range map[string][]string{"write": {oddTitle, "buyers"}, "ads": {oddTitle}, "add": nil, "monitor": nil} {
+		var got struct{ ProtectedSegments []string }
+		s.do(t, "GET", "/token", "", as[token]).decode(t, &got)
+		if !slices.Equal(got.ProtectedSegments, want) {
+			t.Errorf("the token %s is told %q, want %q", token, got.ProtectedSegments, want)
+		}
 	}
 }
 

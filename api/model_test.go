@@ -17,6 +17,7 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/config"
 	"headcount/internal/record"
 	"headcount/internal/saved"
 	"headcount/node"
@@ -43,6 +44,8 @@ type town struct {
 	overlapping func(ctx context.Context) error
 	// polling, if set, is called by Changes.
 	polling func(ctx context.Context, q feed.Query)
+	// protected are the protected segments in the status.
+	protected config.Titles
 	// step is returned by ExpiryStep.
 	step record.Step
 	// throttling, if set, is asked whether a request with so many additions is still ahead of the copy.
@@ -400,7 +403,7 @@ func (t *town) User(r node.Read, id []byte) ([]fsm.Membership, error) {
 }
 
 func (t *town) Cluster() node.Status {
-	return node.Status{AnsweredBy: "n1"}
+	return node.Status{AnsweredBy: "n1", ProtectedSegments: t.protected}
 }
 
 func (t *town) Join(id, address string) error {
