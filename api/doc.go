@@ -30,6 +30,7 @@
 //	query           the query parameters
 //	body            reading a body: within a limit, while the token holds, inflated
 //	decode          JSON records, their framing in a bulk body, small objects, and escapes in URLs
+//	permit          who may write what with POST /users
 //	bulk            writing a bulk body chunk by chunk, and what became of it
 //	room            waiting for a slot, or for room in the write queue
 //	consistency     the token of Headcount-Version
@@ -76,4 +77,5 @@
 //
 // [exchange.admit] checks TLS, browsers and the token's role before a route runs; a route that names no role is
 // closed. Routes check titles where they read them. [plainExchange.Accept] takes only what all this would allow.
+// For POST /users, the route and the fast path both ask [permit.Write].
 package api

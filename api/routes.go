@@ -8,6 +8,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"headcount/api/internal/permit"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
 	"headcount/internal/access"
@@ -50,7 +51,7 @@ const (
 // that would match it too, and the frequent requests stand first.
 func servedRoutes() []route {
 	return []route{
-		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: access.Write | access.Add, body: true, query: query.Strict | query.OrderBy | query.Upload},
+		{method: "POST", pattern: "/users", serve: (*exchange).postUsers, role: permit.Roles, body: true, query: query.Strict | query.OrderBy | query.Upload},
 		{method: "GET", pattern: "/segments/count", serve: (*exchange).getCounts, role: access.Read, query: query.Read | query.Limit | query.At | query.Page | query.CountsFormat},
 		{method: "GET", pattern: "/segments", serve: (*exchange).getSegments, role: access.Read, query: query.Read | query.Listing},
 		{method: "GET", pattern: "/segments/overlap", serve: (*exchange).getOverlap, role: access.Read, query: query.Read | query.Titles},

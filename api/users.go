@@ -9,6 +9,7 @@ import (
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
+	"headcount/api/internal/permit"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
@@ -106,18 +107,25 @@ func (x *exchange) postOne() {
 		return
 	}
 	x.server.rejected.Read.Add(1)
-	var causes rejected.Counts
-	switch change, f := decode.Change(x.text, x.expiries(), x.server.order(x.asked.OrderBy), nil); {
-	case !x.faultless(f):
-		causes[f.Cause()]++
-	case !x.covers(change.Segment):
-		causes[rejected.Forbidden]++
-	case change.Op == fsm.OpDelete && !x.who.MayRemove():
-		x.problem(problem.Forbidden, problem.ReasonOnlyAdds(x.who))
-		causes[rejected.Forbidden]++
-	case x.isTimely():
+	change, f := decode.Change(x.text, x.expiries(), x.server.order(x.asked.OrderBy), nil)
+	if !x.faultless(f) {
+		x.countRejected(f.Cause())
+		return
+	}
+	if reason := permit.Write(x.who, change.Op, change.Segment); reason != "" {
+		x.problem(problem.Forbidden, reason)
+		x.countRejected(rejected.Forbidden)
+		return
+	}
+	if x.isTimely() {
 		x.write(change)
 	}
+}
+
+// countRejected counts the one record of a request as rejected.
+func (x *exchange) countRejected(cause rejected.Cause) {
+	var causes rejected.Counts
+	causes[cause] = 1
 	x.server.rejected.Add(causes, x.who.Name)
 }
 

@@ -11,7 +11,7 @@ import (
 	"io"
 
 	"headcount/api/internal/decode"
-	"headcount/api/internal/problem"
+	"headcount/api/internal/permit"
 	"headcount/api/internal/rejected"
 	"headcount/fsm"
 	"headcount/internal/access"
@@ -123,10 +123,6 @@ func (b *Reader) add(text []byte) {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
-	if change.Op == fsm.OpDelete && !b.request.Who.MayRemove() {
-		b.forbid(problem.ReasonOnlyAdds(b.request.Who))
-		return
-	}
 	change.Upload = uint64(b.request.Upload)
 	if b.request.Upload.Replaces() && !change.Op.IsPut() {
 		b.tally.reject(b.tally.number, rejected.Malformed, "an upload of the kind replace takes no removals: leave the user out of the list")
@@ -137,12 +133,12 @@ func (b *Reader) add(text []byte) {
 	} else {
 		b.tally.listed = true
 	}
+	if reason := permit.Write(b.request.Who, change.Op, b.titles...); reason != "" {
+		b.forbid(reason)
+		return
+	}
 	queued := 0
 	for _, change.Segment = range b.titles {
-		if !b.request.Who.Covers(change.Segment) {
-			b.forbid(problem.ReasonPrefix(b.request.Who))
-			return
-		}
 		queued += QueuedBytes(&change)
 	}
 	if b.writer == nil {
