@@ -1,11 +1,11 @@
 #!/usr/bin/env bash
 # Installs, upgrades and purges the Debian package with the real dpkg, for make test-package. It needs root.
 # It works on overlays in a mount namespace of its own, so the machine stays as it is, and systemd is not asked.
-# The packages have the files of deploy/package, of this tree and of each release, around an empty program.
+# The packages have the files of deploy/package, of this tree and of the last release, around an empty program.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-releases=(9df4fd8 caf7fc0 5b56fea 11812ef2 d8f2c1fc) # that have a package
+last_release=e18f8d9f
 fail() {
   echo "test-package: $*" >&2
   exit 1
@@ -84,9 +84,7 @@ cp -R deploy "$scratch/new"
 build new 1.0
 check first_installation
 check taken_user_id
-for release in "${releases[@]}"; do
-  mkdir "$scratch/$release"
-  git archive "$release" | tar -xf - -C "$scratch/$release"
-  build "$release" 0.1
-  check upgrade_from "$release"
-done
+mkdir "$scratch/old"
+git archive "$last_release" | tar -xf - -C "$scratch/old"
+build old 0.1
+check upgrade_from old

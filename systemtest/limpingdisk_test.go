@@ -175,36 +175,3 @@ func TestLimpingDiskDuringASplit(t *testing.T) {
 	l.finish()
 }
 
-// The slow node is the first to be upgraded. The older ones report no figures, and keep offering it the leadership.
-func TestLimpingDiskDuringAnUpgrade(t *testing.T) {
-	harness.NeedSlowSyncs(t)
-	old := harness.ReleasedProgram(t, fifthRelease)
-	harness.ParallelLight(t)
-	c := startReleased(t, old, harness.Settings{Shards: 1})
-	upgrade := func(n *harness.Node) {
-		t.Helper()
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-		n.Program = harness.Program
-		c.Start(n)
-		c.WaitReady(n)
-	}
-	upgrade(c.ByID(harness.WaitPlaced(t, c.Nodes, 1)[0].Voters[0]))
-	l := beginLimpTrial(c, leaderOfFirstShard)
-	repair := c.SlowSyncs(l.sick, slowSync)
-	l.awaitHandover()
-	l.wantNoElection(func() {
-		wantNoneFailed(t, "writes through the older nodes", workload.Probe(t, limpNoticed, workload.WritesTo(l.well...)))
-		l.wantQuickWrites()
-	})
-
-	for _, n := range l.well {
-		upgrade(n)
-	}
-	harness.Eventually(t, limpPatience, "the healthy nodes leading", l.ledByOthers)
-	l.wantQuickWrites()
-	l.awaitOneProblem("syncs take")
-	repair()
-	l.finish()
-}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"headcount/internal/finding"
-	"headcount/internal/legacy"
 	"headcount/internal/wait"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/netns"
@@ -135,7 +134,7 @@ func (n *night) fillMemory() {
 	n.release()
 	n.awaitNoDraft()
 	if n.step.request > 0 {
-		n.endsUpload(legacy.MemoryShort)
+		n.endsUpload("memory is short")
 	}
 	n.awaitImport()
 	n.judge()

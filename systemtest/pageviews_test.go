@@ -191,14 +191,10 @@ func TestOnlyImportsStayExactUnderAStepForAll(t *testing.T) {
 
 // Release 0.6.0 has the step only in cluster.yml.
 func TestTheStepOutlastsARestoreOfAnOlderBackup(t *testing.T) {
-	old := harness.ReleasedProgram(t, sixthRelease)
 	harness.ParallelLight(t)
-	settings := harness.Settings{More: "write: {expiry_step: 1h}\n"}
-	released, file := startReleased(t, old, settings), filepath.Join(t.TempDir(), "backup")
-	harness.RunReleased(t, old, "backup", "--url", released.Nodes[0].Base, "--to", file)
-	released.Kill(released.Nodes...)
-
-	c := harness.NewCluster(t, 1, settings)
+	c := harness.NewCluster(t, 1, harness.Settings{More: "write: {expiry_step: 1h}\n"})
+	harness.Unpack(t, fixturePath("0.6.0"), c.Dir, killedState)
+	file := filepath.Join(c.Dir, killedState, backupFile)
 	c.Offline(c.Nodes[0], "restore", file).Want(t, 0, "done")
 	c.StartAll()
 	harness.WaitSaying(t, `"write.expiry_step":"1h"`, "set", "--json", "--url", c.Nodes[0].Base)

@@ -8,9 +8,9 @@ import (
 	"headcount/systemtest/internal/workload"
 )
 
-// A cluster with a placement is upgraded as the manual says, under load, and splits while its versions differ.
+// A cluster with a placement is upgraded as the manual says, under load, and splits while its releases differ.
 func TestRolloutWaitsForFullStrength(t *testing.T) {
-	old := harness.ReleasedProgram(t, secondRelease) // the first whose shards move and split
+	old := lastRelease.program(t)
 	harness.ParallelLight(t)
 	c := harness.NewCluster(t, 4, harness.Settings{Shards: 2, Raft: map[string]string{"snapshot_bytes": "256KiB", "trailing_bytes": "64KiB"}})
 	for _, n := range c.Nodes {

@@ -31,30 +31,24 @@ func newestSnapshot(n *harness.Node) (dir string, newest uint64) {
 	return dir, newest
 }
 
-// outrun writes until some nodes have taken two more snapshots, so that a replica which has not followed needs one. It
-// returns the formats of the last ones.
-func outrun(t *testing.T, write func(prefix string), nodes ...*harness.Node) (formats []byte) {
+// outrun writes until some nodes have taken two more snapshots, so that a replica which has not followed needs one.
+func outrun(t *testing.T, write func(prefix string), nodes ...*harness.Node) {
 	t.Helper()
 	for _, n := range slices.Concat(nodes, nodes) {
 		_, before := newestSnapshot(n)
 		harness.Eventually(t, time.Minute, "a snapshot on "+n.ID, func() error {
 			write(fmt.Sprint("outrun", time.Now().UnixNano()))
-			dir, index := newestSnapshot(n)
-			state, err := os.ReadFile(filepath.Join(dir, "state.bin"))
-			if index == before || err != nil {
-				return errors.Join(errors.New("no new one"), err)
+			if _, index := newestSnapshot(n); index == before {
+				return errors.New("no new one")
 			}
-			formats = append(formats, state[5])
 			return nil
 		})
 	}
-	return formats[len(nodes):]
 }
 
-// Halfway through an upgrade under load, a replica heals from a snapshot of the other program, in each direction. Format
-// 9 is written only when the last node is upgraded.
+// Halfway through an upgrade under load, a replica heals from a snapshot of the other program, in each direction.
 func TestUpgradeHealsInBothDirections(t *testing.T) {
-	old := harness.ReleasedProgram(t, thirdRelease)
+	old := lastRelease.program(t)
 	harness.ParallelHeavy(t)
 	c := startReleased(t, old, harness.Settings{Shards: 1, LogLevel: "debug"})
 	options, more := workload.Usual(t), workload.Model{}
@@ -69,14 +63,10 @@ func TestUpgradeHealsInBothDirections(t *testing.T) {
 		c.Start(n)
 		c.WaitReady(n)
 	}
-	heal := func(n *harness.Node, wantLeaves bool) {
+	heal := func(n *harness.Node) {
 		t.Helper()
 		others := slices.DeleteFunc(slices.Clone(c.Nodes), func(other *harness.Node) bool { return other == n })
-		for _, format := range outrun(t, func(prefix string) { workload.WriteMany(t, n, prefix, 1000, more) }, others...) {
-			if (format == 9) != wantLeaves {
-				t.Fatalf("a snapshot for %s has format %d", n.ID, format)
-			}
-		}
+		outrun(t, func(prefix string) { workload.WriteMany(t, n, prefix, 1000, more) }, others...)
 		restart(n, n.Program, func() error {
 			return errors.Join(os.RemoveAll(filepath.Join(n.Data, "groups", "shard-0")), os.Truncate(n.Log, 0))
 		})
@@ -86,11 +76,10 @@ func TestUpgradeHealsInBothDirections(t *testing.T) {
 	upgrade := func(n *harness.Node) { restart(n, harness.Program, func() error { return nil }) }
 
 	upgrade(c.Nodes[0])
-	heal(c.Nodes[0], false)
+	heal(c.Nodes[0])
 	upgrade(c.Nodes[1])
-	heal(c.Nodes[2], false)
+	heal(c.Nodes[2])
 	upgrade(c.Nodes[2])
-	heal(c.Nodes[1], true)
 
 	want := load.Finish().Model
 	maps.Copy(want, more)

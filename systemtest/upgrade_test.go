@@ -1,10 +1,9 @@
 package systemtest
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
-	"net/http"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -32,138 +31,117 @@ func startReleased(t *testing.T, program string, s harness.Settings) *harness.Cl
 	return c
 }
 
-func TestUpgrade(t *testing.T) { forEachRelease(t, []string{lastRelease}, upgradeUnderLoad) }
-
-func TestUpgradeFromOlderReleases(t *testing.T) {
-	forEachRelease(t, allReleases[:len(allReleases)-1], upgradeUnderLoad)
+// replaceProgram restarts a node with another program, as the manual says. No write through the other nodes may fail meanwhile.
+func replaceProgram(t *testing.T, c *harness.Cluster, n *harness.Node, program string) {
+	t.Helper()
+	finish := workload.StartProbe(t, workload.WritesTo(harness.AllBut(c.Nodes, n)...))
+	if err := n.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	n.Program = program
+	c.Start(n)
+	harness.Command(t, "healthcheck", "--wait", "1m", n.Base+"/readyz/full").Want(t, 0, "ok")
+	wantNoneFailed(t, "writes during the restart of "+n.ID, finish())
 }
 
-// upgradeUnderLoad upgrades a cluster of a release node by node, and one node goes back. Then the cluster gets a
-// placement if it has none, a split and a fourth node. Nothing is lost, in memory or in PostgreSQL.
-func upgradeUnderLoad(t *testing.T, release, old string) {
-	database, list := postgres.NewDatabase(t), newFollowedList(t, release)
-	c := startReleased(t, old, harness.Settings{PostgresURL: database, More: list.sections()})
-	list.begin(c.Nodes[0])
-	load := workload.Start(t, harness.Bases(c.Nodes), workload.Stretched(t))
-	replace := func(n *harness.Node, program string) {
-		t.Helper()
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
+// A cluster of the last release is upgraded under load, with a webhook that misses no event.
+func TestUpgrade(t *testing.T) {
+	old := lastRelease.program(t)
+	database, receiver := postgres.NewDatabase(t), follow.StartReceiver(t, "127.0.0.1", 1)
+	c := startReleased(t, old, harness.Settings{PostgresURL: database, More: follow.Allowed + receiver.Section})
+	watched := workload.Segments[0]
+	follow.Watch(t, c.Nodes[0], watched)
+	upgradeUnderLoad(t, c, old, workload.Model{})
+	harness.Eventually(t, time.Minute, "the webhook", func() error { return receiver.Compare(t.Context(), c.Nodes[0], watched) })
+}
+
+// The same for a cluster that 0.1.0 has created, and which the last release has left without a placement. The clocks are
+// today's, so the cluster also comes back from a long outage.
+func TestUpgradeOfAClusterWithoutPlacement(t *testing.T) {
+	old := lastRelease.program(t)
+	f := unpackFixture(t, "0.1.0", stoppedState)
+	for _, n := range f.Nodes {
+		n.Program = old
+	}
+	f.StartAll()
+	f.WaitReady(f.Nodes...)
+	awaitVersion(t, f.Nodes[0], 20)
+	harness.CommandOf(t, old, "split", "--url", f.Nodes[0].Base).Want(t, 1, "set cluster.replicas first")
+	upgradeUnderLoad(t, f.Cluster, old, f.model())
+}
+
+func awaitVersion(t *testing.T, n *harness.Node, want int) {
+	t.Helper()
+	harness.Eventually(t, 30*time.Second, "the version of the cluster", func() error {
+		view, err := harness.GetCluster(t.Context(), n.Base)
+		if err == nil && view.Cluster.Version != want {
+			err = fmt.Errorf("%d, want %d", view.Cluster.Version, want)
 		}
-		n.Program = program
-		c.Start(n)
-		c.WaitReady(n)
-		list.change(n)
+		return err
+	})
+}
+
+// upgradeUnderLoad upgrades a cluster of two shards node by node, and one node goes back before the last is upgraded. Then the
+// cluster gets a split and a fourth node. Nothing is lost, in memory or in PostgreSQL. before is what the cluster holds already.
+func upgradeUnderLoad(t *testing.T, c *harness.Cluster, old string, before workload.Model) {
+	database := c.Settings.PostgresURL
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Stretched(t))
+	withBefore := func(m workload.Model) workload.Model {
+		maps.Copy(m, before)
+		return m
 	}
-	wantVersion := func(want int) {
-		t.Helper()
-		harness.Eventually(t, 5*time.Second, "the version of the cluster", func() error {
-			view, err := harness.GetCluster(t.Context(), c.Nodes[0].Base)
-			if err == nil && view.Cluster.Version != want {
-				err = fmt.Errorf("%d, want %d", view.Cluster.Version, want)
-			}
-			return err
-		})
-	}
-	// An upgraded node answers audiences and lookups from replicas that older leaders and snapshots have filled.
-	wantAudience := func(nodes ...*harness.Node) {
+	// Each node answers from replicas that leaders and snapshots of both programs have filled.
+	wantAudience := func() {
 		t.Helper()
 		load.Pause()
 		defer load.Resume()
-		m := load.Model()
+		m := withBefore(load.Model())
 		largest := m.Counts(time.Now())
 		one, other := largest[0].Title, largest[1].Title
 		a := plainAudience{fmt.Sprintf("%q AND NOT %q", one, other), []string{one, other}, func(in ...bool) bool { return in[0] && !in[1] }}
-		for _, n := range nodes {
+		for _, n := range c.Nodes {
 			harness.Eventually(t, 10*time.Second, "an audience and a lookup", func() error { // a leader may be missing
 				return errors.Join(compareAudience(t.Context(), n, m, a, 0), compareLookup(t.Context(), n, m, workload.SampleUsers(m, 100), 60))
 			})
 		}
 	}
-	// An older node could store no permanent membership, saved audience or watch.
-	writeNewKinds := func(status int, words string) {
-		t.Helper()
-		for _, r := range [][3]string{
-			{http.MethodPost, "/users", `{"ID":"for-good","segment":"permanent","expiresIn":"never"}`},
-			{http.MethodPut, "/audiences/kept", `{"q":"permanent"}`},
-			{http.MethodPut, "/segments/permanent/watch", ""},
-		} {
-			harness.Eventually(t, 30*time.Second, r[0]+" "+r[1], func() error { // a leader may be missing
-				return harness.WantReply(r[0], c.Nodes[0].Base+r[1], r[2], status, words)
-			})
-		}
-	}
 	load.Reach(load.Percent(20))
-	replace(c.Nodes[0], harness.Program)
+	replaceProgram(t, c, c.Nodes[0], harness.Program)
 	load.Reach(load.Percent(35))
-	wantAudience(c.Nodes[0])
-	list.verify(c.Nodes[0])
-	if list == nil {
-		writeNewKinds(http.StatusServiceUnavailable, "upgrade")
-	}
-	switch release {
-	case firstRelease:
-		wantVersion(1)
-		harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 1, "set cluster.replicas first")
-	case secondRelease:
-		wantVersion(4)
-		harness.Command(t, "set", "cluster.replace_after", "11m", "--url", c.Nodes[0].Base).Want(t, 0, "set")
-		harness.WaitSaying(t, string(finding.OlderNode), "status", "--url", c.Nodes[0].Base) // their files have another value
-	}
-	replace(c.Nodes[0], old)
+	replaceProgram(t, c, c.Nodes[1], harness.Program)
+	wantAudience()
+	replaceProgram(t, c, c.Nodes[0], old)
 	load.Reach(load.Percent(50))
-	for _, n := range c.Nodes {
-		replace(n, harness.Program)
-	}
-	wantVersion(20)
-	c.AwaitNoFinding(finding.OlderNode)
+	replaceProgram(t, c, c.Nodes[0], harness.Program)
+	replaceProgram(t, c, c.Nodes[2], harness.Program)
+	awaitVersion(t, c.Nodes[0], 20)
+	c.AwaitNoFinding(finding.ReleasesDiffer)
+
 	stranger := harness.NewCluster(t, 1, harness.Settings{PostgresURL: database}) // the upgraded cluster owns its database
 	stranger.StartAll()
 	stranger.AwaitFinding(finding.PostgresTaken, "")
 	stranger.Kill(stranger.Nodes...)
-	c.Settings.Cluster = map[string]string{"replicas": "3"}
-	c.Settings.More = cmp.Or(c.Settings.More, follow.Allowed)
-	replace(c.Nodes[1], harness.Program)
-	harness.WaitSaying(t, "cluster.split_at", "set", "--url", c.Nodes[0].Base)
-	if release == secondRelease { // it has kept its default
-		c.AwaitFinding(finding.SplitsEarly, "")
-		harness.Command(t, "set", "cluster.split_at", "auto", "--url", c.Nodes[0].Base).Want(t, 0, "set")
-		c.AwaitNoFinding(finding.SplitsEarly)
-	}
-	harness.WaitSaying(t, " auto\n", "set", "--url", c.Nodes[0].Base)
+
+	harness.WaitPlaced(t, c.Nodes, 2)
 	harness.Command(t, "split", "--url", c.Nodes[0].Base).Want(t, 0, "3 shards")
 	c.Start(c.AddNode(), "--join", c.Nodes[0].Peer)
 	harness.WaitPlaced(t, c.Nodes, 3)
-	wantAudience(c.Nodes...)
+	wantAudience()
 	result := load.Finish()
 	result.MustNotWait(t, 10*time.Second)
-	workload.Verify(t, c.Nodes, result.Model, 60, database)
+	want := withBefore(result.Model)
+	workload.Verify(t, c.Nodes, want, 60, database)
 
 	c.Kill(c.Nodes...)
 	c.StartAll()
 	c.WaitReady(c.Nodes...)
-	workload.Verify(t, c.Nodes, result.Model, 60, database)
-	if list != nil { // it has had the new kinds all along
-		list.verify(c.Nodes[0])
-		return
-	}
-
-	harness.WaitSaying(t, "404 Not Found", "saved", "count", "kept", "--url", c.Nodes[0].Base)
-	writeNewKinds(http.StatusOK, "") // the reply to a repetition, so a lost reply does not matter
-	for _, n := range c.Nodes {
-		harness.WaitSaying(t, "never\n", "get", "for-good", "permanent", "--url", n.Base)
-		harness.WaitSaying(t, "kept\n", "saved", "of", "for-good", "--url", n.Base)
-	}
-	workload.VerifySettled(t, c.Nodes, true)
-	cursor := awaitChanges(t, c.Nodes[0], "now")
-	harness.Command(t, "rm", "for-good", "permanent", "--url", c.Nodes[0].Base).Want(t, 0, "")
-	awaitChanges(t, c.Nodes[0], cursor, "for-good left removed")
+	workload.Verify(t, c.Nodes, want, 60, database)
 }
 
-// A program written against the first release's Go client compiles with today's, and works: here,
+// A program written against the last release's Go client compiles with today's, and works: here,
 // that release's own commands.
 func TestReleasedClientProgram(t *testing.T) {
-	source := harness.SourceOf(t, firstRelease)
+	source := harness.SourceOf(t, releaseCommits[lastRelease])
 	if err := os.RemoveAll(filepath.Join(source, "client")); err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ import (
 // Imports of both programs begin on a released cluster, send while each node is upgraded under load, and end on the
 // upgraded cluster. Their segments must have every user of the file, except for those who were suppressed on the way.
 func TestUpgradeDuringImports(t *testing.T) {
-	old := harness.ReleasedProgram(t, fifthRelease)
+	old := lastRelease.program(t)
 	harness.ParallelHeavy(t)
 	s := &site{t: t, database: postgres.NewDatabase(t), crm: follow.StartCRM(t)}
 	s.Cluster = startReleased(t, old, harness.Settings{Shards: 3, PostgresURL: s.database, More: follow.Allowed + s.crm.Section})
@@ -55,7 +55,6 @@ func TestUpgradeDuringImports(t *testing.T) {
 		s.Start(n)
 		s.WaitReady(n)
 	}
-	s.await(http.MethodPost, "/uploads", `{"kind":"add","lease":"5s"}`, 0, `"upload":`) // the new formats are in force
 	for _, i := range imports {
 		i.step()
 		i.finish()

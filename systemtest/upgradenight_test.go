@@ -17,7 +17,7 @@ import (
 // Under load, each node is upgraded, and one goes back, while PostgreSQL is partway through the replacement of a large,
 // watched list. So one release finishes what the other has begun, and the webhook must get exactly the difference.
 func TestUpgradeDuringAReplacement(t *testing.T) {
-	old := harness.ReleasedProgram(t, fourthRelease)
+	old := lastRelease.program(t)
 	harness.ParallelLongest(t)
 	s := &site{t: t, database: postgres.NewDatabase(t), crm: follow.StartCRM(t)}
 	s.Cluster = startReleased(t, old, harness.Settings{Shards: 3, PostgresURL: s.database, More: follow.Allowed + s.crm.Section})
@@ -46,9 +46,9 @@ func TestUpgradeDuringAReplacement(t *testing.T) {
 		{2, 1, harness.Program},
 	}
 	for _, round := range rounds {
-		// Each shard gets one transaction of the next step through. A negative pglayout.Cursor has the steps in its low 16 bits.
+		// Each shard gets one transaction of the next step through.
 		postgres.Execute(t, s.database, `DROP SEQUENCE IF EXISTS tries0, tries1, tries2; CREATE SEQUENCE tries0; CREATE SEQUENCE tries1; CREATE SEQUENCE tries2`)
-		s.stall(fmt.Sprintf(`OLD.index < 0 AND -OLD.index & 65535 = %d AND nextval('tries' || OLD.shard) > 1`, round.steps))
+		s.stall(fmt.Sprintf(`OLD.aside #>> '{jobs,0,steps}' = '%d' AND nextval('tries' || OLD.shard) > 1`, round.steps))
 		members := replace()
 		harness.Eventually(t, time.Minute, "all shards at the step", func() error {
 			return postgres.TryExecute(s.database, `SELECT 1 / (count(*) = 3)::integer FROM pg_sequences WHERE sequencename LIKE 'tries_' AND last_value > 1`)

@@ -15,29 +15,21 @@ import (
 	"headcount/systemtest/internal/workload"
 )
 
-// The table of a release is converted under load. All nodes are killed in each of the two long steps, and between
-// these the release copies again.
+// The table of 0.3.0 is converted under load. All nodes are killed in each of the two long steps.
 func TestUpgradeConvertsTheTable(t *testing.T) {
-	old := harness.ReleasedProgram(t, thirdRelease)
 	harness.ParallelHeavy(t)
-	database := postgres.NewDatabase(t)
-	c := startReleased(t, old, harness.Settings{PostgresURL: database})
-	before := workload.Model{}
-	workload.WriteMany(t, c.Nodes[0], "many", 20_000, before)
-	workload.VerifySettled(t, c.Nodes, true)
+	f := unpackFixture(t, "0.3.0", stoppedState)
+	c, database := f.Cluster, f.database
 	postgres.Execute(t, database, `
-		insert into users select 'past-' || i, 'past', now() - interval '200 days' from generate_series(1, 30000) i;
+		insert into users select 'past-' || i, 'own', now() - interval '200 days' from generate_series(1, 30000) i;
+		insert into users values ('held', 'own', now() + interval '1 hour');
 		create function hold() returns trigger language plpgsql as 'begin perform pg_advisory_xact_lock_shared(1); return new; end';
-		create trigger hold before update on users for each row when (old.id = 'many-15000') execute function hold()`)
-	load := workload.Start(t, harness.Bases(c.Nodes), workload.Background(t))
-	restart := func(program string, nodes ...*harness.Node) {
+		create trigger hold before update on users for each row when (old.id = 'held') execute function hold()`)
+	restart := func() {
 		t.Helper()
 		c.Kill(c.Running()...)
-		for _, n := range nodes {
-			n.Program = program
-			c.Start(n)
-		}
-		c.WaitReady(nodes...)
+		c.StartAll()
+		c.WaitReady(c.Nodes...)
 	}
 	awaitStep := func(step string) {
 		t.Helper()
@@ -58,14 +50,14 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 	}
 
 	hold(`select pg_advisory_lock(1)`)
-	restart(harness.Program, c.Nodes[:2]...) // with the third, there would be no way back
+	restart()
+	load := workload.Start(t, harness.Bases(c.Nodes), workload.Background(t))
 	awaitStep("setting expires_by")
-	restart(old, c.Nodes...)
+	restart()
 	hold(`begin isolation level repeatable read; select pg_advisory_unlock(1)`) // the index waits for this snapshot
 	load.Reach(load.Acknowledged() + 1000)
-	restart(harness.Program, c.Nodes...)
 	awaitStep("building the index")
-	restart(harness.Program, c.Nodes...)
+	restart()
 	hold(`commit`)
 	harness.Eventually(t, time.Minute, "the old index being dropped", func() error {
 		_, err := holder.Exec(t.Context(), `do $$ begin assert to_regclass('users_segment_day') is null; end $$`)
@@ -74,8 +66,8 @@ func TestUpgradeConvertsTheTable(t *testing.T) {
 	c.AwaitNoFinding(finding.LayoutOld)
 
 	want := load.Finish().Model
-	maps.Copy(want, before)
-	postgres.Execute(t, database, `delete from users where segment = 'past'`)
+	maps.Copy(want, f.model())
+	postgres.Execute(t, database, `delete from users where segment = 'own'`)
 	workload.Verify(t, c.Nodes, want, 60, database)
 	harness.Command(t, "verify", "--url", c.Nodes[0].Base, "--dsn", database).Want(t, 0, "equal")
 	harness.Command(t, "resync", "--url", c.Nodes[0].Base).Want(t, 0, "equal to PostgreSQL") // it lists the members by the new index

@@ -26,9 +26,20 @@ func Command(t testing.TB, args ...string) Result {
 // CommandWith does the same with more in its environment.
 func CommandWith(t testing.TB, environment []string, args ...string) Result {
 	t.Helper()
+	return runCommand(t, Program, environment, args)
+}
+
+// CommandOf is [Command] with another build of the program.
+func CommandOf(t testing.TB, program string, args ...string) Result {
+	t.Helper()
+	return runCommand(t, program, nil, args)
+}
+
+func runCommand(t testing.TB, program string, environment, args []string) Result {
+	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), Scaled(2*time.Minute))
 	defer cancel()
-	cmd := exec.CommandContext(ctx, Program, args...)
+	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env = append(EnvironWithoutSettings(), environment...)
 	var stdout, stderr strings.Builder
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

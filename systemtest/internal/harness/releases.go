@@ -24,16 +24,6 @@ func ReleasedProgram(t testing.TB, release string) (path string) {
 	return path
 }
 
-// RunReleased runs a command of a released program, which must succeed.
-func RunReleased(t testing.TB, program string, args ...string) {
-	t.Helper()
-	command := exec.CommandContext(t.Context(), program, args...)
-	command.Env = EnvironWithoutSettings()
-	if output, err := command.CombinedOutput(); err != nil {
-		t.Fatalf("%s %v: %v\n%s", filepath.Base(program), args, err, output)
-	}
-}
-
 // SourceOf returns a directory with the source of a commit, from the
 // repository's own history.
 func SourceOf(t testing.TB, commit string) string {
