@@ -73,7 +73,7 @@ func TestPagesOfChanges(t *testing.T) {
 	}
 	s.wants(t, "GET /changes?after=1&wait=1", 200, `"changes":[]`)
 	s.wants(t, "GET /changes?after=old", 410, "list the members anew")
-	s.wants(t, "GET /metrics", 200, `route="/changes",code="410"} 1`)
+	s.wants(t, "GET /metrics", 200, `code="410",method="GET",route="/changes"} 1`)
 	for query, words := range map[string]string{
 		"limit=10001": "to 10000:", "limit=0": "to 10000:", "wait=61": "0 to 60", "wait=-1": "0 to 60", "wait=": "0 to 60", "wait=1&wait=1": "twice",
 		"segment=": "is empty", "segment=%00": "control", "segments=a": "order, format, limit, after, segment, wait, since and change",

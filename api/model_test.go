@@ -13,11 +13,14 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
+
 	"headcount/api/internal/consistency"
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
 	"headcount/internal/config"
+	"headcount/internal/metric"
 	"headcount/internal/record"
 	"headcount/internal/saved"
 	"headcount/node"
@@ -450,7 +453,7 @@ func (t *town) Ready() Readiness {
 	return Readiness{Ready: true}
 }
 
-func (t *town) WriteMetrics(w io.Writer) { io.WriteString(w, "headcount_town_people 3\n") }
+func (t *town) Collect(ch chan<- prometheus.Metric) { metric.Shards.Send(ch, 3) }
 
 // snapshot is a copy of all memberships.
 func (t *town) snapshot() map[membershipKey]int64 {

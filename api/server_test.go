@@ -293,16 +293,16 @@ func TestMetrics(t *testing.T) {
 		t.Fatalf("%v", got)
 	}
 	for _, line := range []string{
-		`headcount_http_requests_total{method="POST",route="/users",code="201"} 1`,
-		`headcount_http_requests_total{method="POST",route="/users",code="200"} 1`,
-		`headcount_http_requests_total{method="POST",route="/users",code="400"} 1`,
-		`headcount_http_requests_total{method="GET",route="/users/{ID}",code="200"} 2`,
-		`headcount_http_requests_total{method="",route="unknown-path",code="404"} 1`,
-		`headcount_http_requests_total{method="",route="malformed",code="400"} 1`,
+		`headcount_http_requests_total{code="201",method="POST",route="/users"} 1`,
+		`headcount_http_requests_total{code="200",method="POST",route="/users"} 1`,
+		`headcount_http_requests_total{code="400",method="POST",route="/users"} 1`,
+		`headcount_http_requests_total{code="200",method="GET",route="/users/{ID}"} 2`,
+		`headcount_http_requests_total{code="404",method="",route="unknown-path"} 1`,
+		`headcount_http_requests_total{code="400",method="",route="malformed"} 1`,
 		`headcount_http_request_duration_seconds_bucket{method="POST",route="/users",le="+Inf"} 3`,
 		`headcount_http_request_duration_seconds_count{method="POST",route="/users"} 3`,
 		`headcount_http_requests_in_flight 1`,
-		`headcount_town_people 3`,
+		`headcount_shards 3`,
 	} {
 		if !strings.Contains(got.body, line+"\n") {
 			t.Errorf("the metrics lack %s:\n%s", line, got.body)

@@ -32,6 +32,6 @@ func (s *Server) delayReply(ctx *fasthttp.RequestCtx, d replyDelay, started time
 	longest := min(replyWithin-began.Sub(started), time.Duration(d.additions)*delayPerAdditionMax)
 	for time.Since(began) < longest && d.isAhead() && !s.retiring.Load() && !fastpath.HasLeft(ctx.Conn()) {
 		time.Sleep(delayStep)
-		s.metrics.Throttled.Add(delayStep.Seconds())
+		s.metrics.Throttled.Add(int64(delayStep))
 	}
 }

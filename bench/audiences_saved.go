@@ -13,7 +13,6 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/client"
-	"headcount/internal/metric"
 	"headcount/internal/saved"
 )
 
@@ -116,8 +115,8 @@ func (o *oldestCount) check(q question, reply []byte) error {
 func (s *store) secondsOfPasses() (sum float64) {
 	for _, address := range s.addresses {
 		c := drive.NewConnection(address, drive.Workload{}, drive.ReplyTimeout)
-		if c.Get("/metrics") == nil { // a node that is down shows in the jobs
-			sum += metric.Sums(c.Reply.Body())["headcount_saved_audiences_scan_seconds_total"]
+		if sums, err := metricSums(c); err == nil { // a node that is down shows in the jobs
+			sum += sums["headcount_saved_audiences_scan_seconds_total"]
 		}
 		c.Close()
 	}

@@ -14,7 +14,6 @@ import (
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/finding"
-	"headcount/internal/metric"
 )
 
 const (
@@ -120,11 +119,12 @@ func (b *backlog) await(ctx context.Context, most float64) error {
 	defer b.Unlock()
 	for {
 		if time.Since(b.read) >= backlogEvery {
-			if err := b.node.Get("/metrics"); err != nil {
+			sums, err := metricSums(b.node)
+			if err != nil {
 				return err
 			}
 			var ok bool
-			if b.rows, ok = metric.Sums(b.node.Reply.Body())["headcount_shard_outbox_rows"]; !ok {
+			if b.rows, ok = sums["headcount_shard_outbox_rows"]; !ok {
 				return fmt.Errorf("the metrics lack the outbox: status %d", b.node.Reply.StatusCode())
 			}
 			b.read = time.Now()

@@ -17,7 +17,6 @@ import (
 	"headcount/bench/internal/drive"
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
-	"headcount/internal/metric"
 	"headcount/internal/testenv/population"
 )
 
@@ -155,19 +154,21 @@ func (s *store) writeInBulk(ctx context.Context, name, base string, found *repor
 
 // addFootprint measures a store's memory once all its nodes have applied the fill.
 func (s *store) addFootprint(r *report.Jobs) {
-	var metrics []byte // of all nodes
+	var used, mapped float64 // of all nodes
 	for _, address := range s.addresses {
 		c := drive.NewConnection(address, drive.Workload{}, drive.ReplyTimeout)
-		err := errors.Join(c.Get("/segments/count?limit=1&consistency=linearizable"), c.Get("/metrics"))
+		readErr := c.Get("/segments/count?limit=1&consistency=linearizable")
+		sums, err := metricSums(c)
 		c.Close()
-		if err != nil {
+		if err := errors.Join(readErr, err); err != nil {
 			fmt.Fprintf(r.Progress, "memory: %s: left out: %v\n", s.name, err)
 			return
 		}
-		metrics = append(metrics, c.Reply.Body()...)
+		used += sums["headcount_shard_used_bytes"]
+		mapped += sums["headcount_shard_mapped_bytes"]
 	}
-	sums, held := metric.Sums(metrics), float64(s.people.Memberships*max(1, len(s.addresses)))
-	m := report.Footprint{Name: s.name, Used: sums["headcount_shard_used_bytes"] / held, Mapped: sums["headcount_shard_mapped_bytes"] / held, Resident: float64(local.Memory(s.Pids)) / held}
+	held := float64(s.people.Memberships * max(1, len(s.addresses)))
+	m := report.Footprint{Name: s.name, Used: used / held, Mapped: mapped / held, Resident: float64(local.Memory(s.Pids)) / held}
 	r.Memory = append(r.Memory, m)
 	fmt.Fprintf(r.Progress, "memory: %s: %.2f bytes per membership in use, %.2f mapped, %.2f resident\n", m.Name, m.Used, m.Mapped, m.Resident)
 }

@@ -9,11 +9,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"headcount/cli/internal/retention"
 	"headcount/internal/access"
 	"headcount/internal/finding"
+	"headcount/internal/metric"
 	"headcount/node"
 	"headcount/node/backup"
 )
@@ -67,12 +68,12 @@ func (s *scheduledBackups) findings(f *files) []finding.Finding {
 	return nil
 }
 
-func (s *scheduledBackups) writeMetrics(w io.Writer) {
-	metrics.WriteGaugeUint64(w, "headcount_backup_timestamp_seconds", uint64(s.state().last.At))
-	metrics.WriteCounterUint64(w, `headcount_backups_total{outcome="written"}`, s.written.Load())
-	metrics.WriteCounterUint64(w, `headcount_backups_total{outcome="failed"}`, s.failed.Load())
+func (s *scheduledBackups) collect(ch chan<- prometheus.Metric) {
+	metric.BackupTimestampSeconds.Send(ch, float64(s.state().last.At))
+	metric.Backups.Send(ch, float64(s.written.Load()), "written")
+	metric.Backups.Send(ch, float64(s.failed.Load()), "failed")
 	if took := s.took.Load(); took > 0 {
-		metrics.WriteGaugeFloat64(w, "headcount_backup_duration_seconds", time.Duration(took).Seconds())
+		metric.BackupDurationSeconds.Send(ch, time.Duration(took).Seconds())
 	}
 }
 

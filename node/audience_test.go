@@ -12,6 +12,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/testenv"
+	"headcount/internal/testenv/scrape"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -227,12 +228,11 @@ func wantBusy(t *testing.T, err error, words string) {
 // awaitScans waits until the metrics of a node's heavy reads have these lines.
 func awaitScans(t *testing.T, n *Node, lines ...string) {
 	t.Helper()
-	var text strings.Builder
+	var text string
 	eventually(t, fmt.Sprint(n.options.Self.ID, " has the metrics ", lines), func() bool {
-		text.Reset()
-		n.reader.Scans.WriteMetrics(&text)
-		return !slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(text.String(), "headcount_"+line+"\n") })
-	}, func() any { return text.String() })
+		text = scrape.Samples(t, n.reader.Scans.Collect)
+		return !slices.ContainsFunc(lines, func(line string) bool { return !strings.Contains(text, "headcount_"+line+"\n") })
+	}, func() any { return text })
 }
 
 // holdScans takes all places of a node's queue, so that every scan waits.

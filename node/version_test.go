@@ -6,9 +6,11 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"runtime"
 	"strings"
 	"testing"
 
+	"headcount/internal/testenv/scrape"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/peers"
 	"headcount/transport"
@@ -29,9 +31,8 @@ func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
 			t.Errorf("node %s has release %q", s.ID, s.Release)
 		}
 	}
-	var metrics strings.Builder
-	if n.WriteMetrics(&metrics); !strings.Contains(metrics.String(), `headcount_build_info{version="v1.2-n1",goversion="go`) {
-		t.Errorf("the metrics do not name the release:\n%s", metrics.String())
+	if metrics := scrape.Samples(t, n.Collect); !strings.Contains(metrics, `headcount_build_info{goversion="`+runtime.Version()+`",version="v1.2-n1"} 1`) {
+		t.Errorf("the metrics do not name the release:\n%s", metrics)
 	}
 
 	if err := n.SetDrained("n2", true); !errors.As(err, new(*NotApplied)) || !strings.Contains(err.Error(), "upgraded") {

@@ -12,6 +12,7 @@ import (
 
 	"headcount/internal/errcode"
 	"headcount/internal/legacy"
+	"headcount/internal/testenv/scrape"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -62,9 +63,8 @@ func TestAScanAtALaggingFollowerHasAKindAndCountsAsDisturbed(t *testing.T) {
 	if _, err := holder.reader.Handlers()[peers.KindOverlap](t.Context(), request); fault.PeerKind(err) != errcode.PeerLagging {
 		t.Errorf("the answer is %#v", err)
 	}
-	var metrics strings.Builder
-	holder.WriteMetrics(&metrics)
-	if !strings.Contains(metrics.String(), `headcount_overlaps_total{outcome="disturbed"} 1`) {
-		t.Errorf("it is not counted as disturbed:\n%s", metrics.String())
+	metrics := scrape.Samples(t, holder.Collect)
+	if !strings.Contains(metrics, `headcount_overlaps_total{outcome="disturbed"} 1`) {
+		t.Errorf("it is not counted as disturbed:\n%s", metrics)
 	}
 }

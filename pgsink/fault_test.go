@@ -267,8 +267,8 @@ func TestGapIsToldOfWhateverBecomesOfItsCommit(t *testing.T) {
 			lead(t, s, testStream, outbox)
 		}
 		pgtest.Eventually(t, "the cursor is over the gap", func() bool { return cursorOf(t, direct, testStream) == outbox.Last })
-		pgtest.Eventually(t, "the gap is told of", func() bool { return s.stats.gaps.Get() >= gaps })
-		if got := s.stats.gaps.Get(); got != gaps {
+		pgtest.Eventually(t, "the gap is told of", func() bool { return s.stats.gaps.Load() >= gaps })
+		if got := s.stats.gaps.Load(); got != gaps {
 			t.Errorf("%d gaps are counted, want %d", got, gaps)
 		}
 		if gap := s.Status().Streams[0].Gap; gap == nil || *gap != (Gap{From: 0, To: outbox.Last}) {
@@ -491,7 +491,7 @@ func TestClusterSetBack(t *testing.T) {
 			if status.Ahead == nil || *status.Ahead != (Gap{From: disk, To: future}) || status.Gap != nil {
 				t.Errorf("status %+v, want ahead from %d to %d", status, disk, future)
 			}
-			if got := s.stats.setBacks.Get(); got != 1 {
+			if got := s.stats.setBacks.Load(); got != 1 {
 				t.Errorf("counted %d times, want once", got)
 			}
 		})

@@ -1,35 +1,34 @@
 package pgsink
 
 import (
-	"fmt"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
-	"github.com/jackc/pgx/v5/pgxpool"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"headcount/internal/metric"
 	"headcount/pgsink/internal/writer"
 )
 
 // stats is what a Sink reports of itself: metrics, which need no lock, and under the lock
 // what [Status] adds to them.
 type stats struct {
-	set         *metrics.Set
-	rows        *metrics.Counter
-	flushes     *metrics.Counter
-	errors      *metrics.Counter
-	fenced      *metrics.Counter
-	quarantined *metrics.Counter
-	gaps        *metrics.Counter
-	refills     *metrics.Counter
-	setBacks    *metrics.Counter
-	retired     *metrics.Counter
-	acks        *metrics.Counter
-	ackErrors   *metrics.Counter
-	routes      map[writer.Route]*metrics.Counter
-	took        *metrics.FloatCounter // seconds spent in flushes; divided by flushes: their duration
+	rows        atomic.Uint64
+	flushes     atomic.Uint64
+	errors      atomic.Uint64
+	fenced      atomic.Uint64
+	quarantined atomic.Uint64
+	gaps        atomic.Uint64
+	refills     atomic.Uint64
+	setBacks    atomic.Uint64
+	retired     atomic.Uint64
+	acks        atomic.Uint64
+	ackErrors   atomic.Uint64
+	routes      map[writer.Route]*atomic.Uint64
+	took        atomic.Int64 // nanoseconds spent in flushes; divided by flushes: their duration
 
 	runs atomic.Int64 // in progress
 
@@ -54,43 +53,45 @@ type streamState struct {
 	gapNoted time.Time // when PostgreSQL took the note of gap; zero: not yet
 }
 
-func (s *stats) init(pool *pgxpool.Pool) {
-	s.set = metrics.NewSet()
-	s.rows = s.set.NewCounter("headcount_postgres_rows_flushed_total")
-	s.flushes = s.set.NewCounter("headcount_postgres_flushes_total")
-	s.errors = s.set.NewCounter("headcount_postgres_errors_total")
-	s.fenced = s.set.NewCounter("headcount_postgres_fenced_total")
-	s.quarantined = s.set.NewCounter("headcount_postgres_quarantined_rows_total")
-	s.gaps = s.set.NewCounter("headcount_postgres_gaps_total")
-	s.refills = s.set.NewCounter("headcount_postgres_refills_total")
-	s.setBacks = s.set.NewCounter("headcount_postgres_cluster_set_back_total")
-	s.retired = s.set.NewCounter("headcount_postgres_retention_rows_deleted_total")
-	s.acks = s.set.NewCounter("headcount_postgres_acks_total")
-	s.ackErrors = s.set.NewCounter("headcount_postgres_ack_errors_total")
-	s.took = s.set.NewFloatCounter("headcount_postgres_flush_seconds_total")
-	s.routes = make(map[writer.Route]*metrics.Counter)
+func (s *stats) init() {
+	s.routes = make(map[writer.Route]*atomic.Uint64)
 	for _, route := range writer.Routes {
-		s.routes[route] = s.set.NewCounter(fmt.Sprintf("headcount_postgres_routes_total{route=%q}", route))
+		s.routes[route] = new(atomic.Uint64)
 	}
 	s.streams = make(map[Stream]*streamState)
-	s.set.NewGauge("headcount_postgres_reachable", func() float64 {
-		s.Lock()
-		defer s.Unlock()
-		if s.isReachable() {
-			return 1
-		}
-		return 0
-	})
-	s.set.NewGauge("headcount_postgres_last_flush_timestamp_seconds", func() float64 {
-		s.Lock()
-		defer s.Unlock()
-		if s.lastFlush.IsZero() {
-			return 0
-		}
-		return float64(s.lastFlush.UnixMilli()) / 1e3
-	})
-	s.set.NewGauge("headcount_postgres_connections", func() float64 { return float64(pool.Stat().TotalConns()) })
-	s.set.NewGauge("headcount_postgres_connections_max", func() float64 { return float64(pool.Stat().MaxConns()) })
+}
+
+// Collect sends the metrics headcount_postgres_*.
+func (s *Sink) Collect(ch chan<- prometheus.Metric) {
+	metric.PostgresRowsFlushed.Send(ch, float64(s.stats.rows.Load()))
+	metric.PostgresFlushes.Send(ch, float64(s.stats.flushes.Load()))
+	metric.PostgresErrors.Send(ch, float64(s.stats.errors.Load()))
+	metric.PostgresFenced.Send(ch, float64(s.stats.fenced.Load()))
+	metric.PostgresQuarantinedRows.Send(ch, float64(s.stats.quarantined.Load()))
+	metric.PostgresGaps.Send(ch, float64(s.stats.gaps.Load()))
+	metric.PostgresRefills.Send(ch, float64(s.stats.refills.Load()))
+	metric.PostgresClusterSetBack.Send(ch, float64(s.stats.setBacks.Load()))
+	metric.PostgresRetentionRowsDeleted.Send(ch, float64(s.stats.retired.Load()))
+	metric.PostgresAcks.Send(ch, float64(s.stats.acks.Load()))
+	metric.PostgresAckErrors.Send(ch, float64(s.stats.ackErrors.Load()))
+	metric.PostgresFlushSeconds.Send(ch, time.Duration(s.stats.took.Load()).Seconds())
+	for route, taken := range s.stats.routes {
+		metric.PostgresRoutes.Send(ch, float64(taken.Load()), string(route))
+	}
+	pool := s.db.Stat()
+	metric.PostgresConnections.Send(ch, float64(pool.TotalConns()))
+	metric.PostgresConnectionsMax.Send(ch, float64(pool.MaxConns()))
+
+	status := s.Status()
+	metric.PostgresReachable.Send(ch, metric.Flag(status.Reachable))
+	var lastFlush float64
+	if !status.LastFlush.IsZero() {
+		lastFlush = float64(status.LastFlush.UnixMilli()) / 1e3
+	}
+	metric.PostgresLastFlushTimestampSeconds.Send(ch, lastFlush)
+	for _, stream := range status.Streams {
+		metric.PostgresCursor.Send(ch, float64(stream.Cursor), strconv.Itoa(int(stream.Shard)))
+	}
 }
 
 // stream returns the state of a stream; the caller holds the lock.
@@ -99,11 +100,6 @@ func (s *stats) stream(st Stream) *streamState {
 	if !ok {
 		state = &streamState{}
 		s.streams[st] = state
-		s.set.GetOrCreateGauge(fmt.Sprintf("headcount_postgres_cursor{shard=\"%d\"}", st.Shard), func() float64 {
-			s.Lock()
-			defer s.Unlock()
-			return float64(state.cursor)
-		})
 	}
 	return state
 }
@@ -136,7 +132,7 @@ func (s *stats) waits(st Stream, reason string) {
 
 // refill records that PostgreSQL gets the entries up to an index again.
 func (s *stats) refill(st Stream, to uint64) {
-	s.refills.Inc()
+	s.refills.Add(1)
 	s.Lock()
 	defer s.Unlock()
 	s.stream(st).refill = to
@@ -148,7 +144,7 @@ func (s *stats) isReachable() bool { return s.reachable || s.running() == 0 }
 
 func (s *stats) running() int { return int(s.runs.Load()) }
 
-func (s *stats) tookRoute(route writer.Route) { s.routes[route].Inc() }
+func (s *stats) tookRoute(route writer.Route) { s.routes[route].Add(1) }
 
 // reached records an answer from PostgreSQL that said where the cursor is.
 func (s *stats) reached(st Stream, cursor uint64) {
@@ -159,9 +155,9 @@ func (s *stats) reached(st Stream, cursor uint64) {
 }
 
 func (s *stats) flushed(st Stream, index uint64, rows, refused int) {
-	s.rows.Add(max(0, rows-refused))
-	s.flushes.Inc()
-	s.quarantined.Add(refused)
+	s.rows.Add(uint64(max(0, rows-refused)))
+	s.flushes.Add(1)
+	s.quarantined.Add(uint64(refused))
 	s.Lock()
 	defer s.Unlock()
 	s.reachable = true
@@ -170,7 +166,7 @@ func (s *stats) flushed(st Stream, index uint64, rows, refused int) {
 }
 
 func (s *stats) gap(st Stream, gap Gap) {
-	s.gaps.Inc()
+	s.gaps.Add(1)
 	s.Lock()
 	defer s.Unlock()
 	state := s.stream(st)
@@ -195,7 +191,7 @@ func (s *stats) closeGaps(began time.Time, openShards []int) {
 }
 
 func (s *stats) ahead(st Stream, ahead Gap) {
-	s.setBacks.Inc()
+	s.setBacks.Add(1)
 	s.Lock()
 	defer s.Unlock()
 	state := s.stream(st)

@@ -51,7 +51,7 @@ func TestRenewingAListOnSeveralConnectionsIsHeapOnly(t *testing.T) { // not para
 	if after := pgtest.Query[int](t, url, sqlPages); after > pages*13/10 {
 		t.Errorf("the table has grown from %d to %d pages", pages, after)
 	}
-	if s.stats.routes[writer.RenewedInSlices].Get() != writer.Stripes {
+	if s.stats.routes[writer.RenewedInSlices].Load() != writer.Stripes {
 		t.Error("the slices were not renewed together")
 	}
 }

@@ -75,7 +75,7 @@ func modelGoesOn(t *testing.T, round, wanted int, chunks bool, nodes []*Sink, op
 		return true
 	}
 	routes := slices.DeleteFunc(slices.Clone(writer.Routes), func(r writer.Route) bool {
-		taken := slices.ContainsFunc(nodes, func(s *Sink) bool { return s.stats.routes[r].Get() > 0 })
+		taken := slices.ContainsFunc(nodes, func(s *Sink) bool { return s.stats.routes[r].Load() > 0 })
 		return taken || r == writer.Chunked && !chunks || slices.Contains(optional, r)
 	})
 	if len(routes) > 0 && round >= 3000 {

@@ -157,7 +157,7 @@ func Open(url string, o Options) (*Sink, error) {
 		pool.Close()
 		return nil, err
 	}
-	s.stats.init(pool.Pool)
+	s.stats.init()
 	s.comparer = diff.NewComparer(s.db, o.Dir, s.stats.running)
 	s.writers = &writer.Node{
 		DB: s.db, Schema: s.schema, Feed: s.feed, Took: s.stats.tookRoute,
@@ -165,7 +165,8 @@ func Open(url string, o Options) (*Sink, error) {
 	}
 	s.upkeep = &upkeep.Cleaner{
 		DB: s.db, Schema: s.schema, Logger: o.Logger, Now: func() int64 { return s.feed.Facts().Now },
-		Retention: o.Retention, Every: o.RetentionEvery, Pause: o.RetentionPause, Deleted: s.stats.retired.Add,
+		Retention: o.Retention, Every: o.RetentionEvery, Pause: o.RetentionPause,
+		Deleted: func(rows int) { s.stats.retired.Add(uint64(rows)) },
 	}
 	return s, nil
 }

@@ -17,6 +17,7 @@ import (
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/internal/testenv/scrape"
 )
 
 func TestOpenRefusesWhatIsNoURLAndKeepsThePassword(t *testing.T) {
@@ -74,7 +75,7 @@ func TestStatusAndMetrics(t *testing.T) {
 		t.Errorf("status: %s (%v)\nwant: %s", text, err, want)
 	}
 
-	pgtest.Eventually(t, "the acknowledgement counted", func() bool { return s.stats.acks.Get() == 1 })
+	pgtest.Eventually(t, "the acknowledgement counted", func() bool { return s.stats.acks.Load() == 1 })
 	requireMetrics(t, s,
 		"headcount_postgres_reachable 1",
 		"headcount_postgres_rows_flushed_total 1",
@@ -89,11 +90,10 @@ func TestStatusAndMetrics(t *testing.T) {
 
 func requireMetrics(t *testing.T, s *Sink, lines ...string) {
 	t.Helper()
-	var out bytes.Buffer
-	s.WriteMetrics(&out)
+	out := scrape.Samples(t, s.Collect)
 	for _, line := range lines {
-		if !strings.Contains("\n"+out.String(), "\n"+line+"\n") {
-			t.Errorf("metrics lack %q:\n%s", line, out.String())
+		if !strings.Contains("\n"+out, "\n"+line+"\n") {
+			t.Errorf("metrics lack %q:\n%s", line, out)
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -88,9 +87,6 @@ func (s *Sink) Conversion() string { return s.schema.Conversion() }
 // leader of shard 0.
 func (s *Sink) UpkeepFailures() []string { return s.upkeep.Failures() }
 
-// WriteMetrics writes the headcount_postgres_* metrics in Prometheus' text form.
-func (s *Sink) WriteMetrics(w io.Writer) { s.stats.set.WritePrometheus(w) }
-
 func (s *stats) status() Status {
 	s.Lock()
 	defer s.Unlock()
@@ -98,11 +94,11 @@ func (s *stats) status() Status {
 		Reachable:   s.isReachable(),
 		LastError:   s.lastError,
 		LastErrorAt: s.lastErrorAt,
-		RowsFlushed: s.rows.Get(),
-		Flushes:     s.flushes.Get(),
-		Errors:      s.errors.Get(),
-		Fenced:      s.fenced.Get(),
-		Quarantined: s.quarantined.Get(),
+		RowsFlushed: s.rows.Load(),
+		Flushes:     s.flushes.Load(),
+		Errors:      s.errors.Load(),
+		Fenced:      s.fenced.Load(),
+		Quarantined: s.quarantined.Load(),
 		LastFlush:   s.lastFlush,
 		Streams:     make([]StreamStatus, 0, len(s.streams)),
 	}
@@ -120,7 +116,7 @@ func (s *stats) status() Status {
 
 // failed records why a stream's session ended.
 func (s *stats) failed(st Stream, err error) {
-	s.errors.Inc()
+	s.errors.Add(1)
 	s.Lock()
 	defer s.Unlock()
 	s.lastError, s.lastErrorAt = strings.Join(strings.Fields(err.Error()), " "), time.Now() // pgx's has several lines

@@ -1,19 +1,19 @@
 package raftgroup
 
 import (
-	"fmt"
-	"io"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"headcount/internal/metric"
 )
 
-// WriteMetrics writes the group's samples in Prometheus' text format, with a prefix to their names.
-func (g *Group) WriteMetrics(w io.Writer, prefix, labels string) {
-	g.store.Syncs().Write(w, prefix+"log_sync_duration_seconds", labels)
-	g.applies.Write(w, prefix+"apply_duration_seconds", labels)
-	g.commits.Write(w, prefix+"commit_duration_seconds", labels)
-	fmt.Fprintf(w, "%sleader_changes_total{%s} %d\n", prefix, labels, g.leadership.elected.Load())
+// Collect sends the metrics of a shard's group.
+func (g *Group) Collect(ch chan<- prometheus.Metric, shard string) {
+	g.store.Syncs().Send(ch, metric.ShardLogSyncDurationSeconds, shard)
+	g.applies.Send(ch, metric.ShardApplyDurationSeconds, shard)
+	g.commits.Send(ch, metric.ShardCommitDurationSeconds, shard)
+	metric.ShardLeaderChanges.Send(ch, float64(g.leadership.elected.Load()), shard)
 }
 
 // Commits returns a tally of how long the calls of [Group.Apply] have taken so far.

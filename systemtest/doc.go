@@ -37,7 +37,7 @@
 //	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*
-//	operations     recovery, security, findings*, prometheus, kubernetes, s3
+//	operations     recovery, security, findings*, metrics, prometheus, kubernetes, s3
 //	releases       upgrade*, rollout
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)

@@ -56,7 +56,7 @@ func TestFindingsOfDeadNodes(t *testing.T) {
 		return same && len(list) == 1
 	})
 	for _, n := range c.Running() {
-		if err := harness.WantReply(http.MethodGet, n.Base+"/metrics", "", http.StatusOK, `headcount_finding{code="node-down",severity="critical",node_id="n3"} 1`); err != nil {
+		if err := harness.WantReply(http.MethodGet, n.Base+"/metrics", "", http.StatusOK, `headcount_finding{code="node-down",node_id="n3",severity="critical"} 1`); err != nil {
 			t.Error(err)
 		}
 	}

@@ -53,10 +53,10 @@ func TestAnOutageOfPostgresIsOneProblem(t *testing.T) {
 	}
 	harness.Command(t, "dismiss", "webhook-failing", "--url", n.Base).Want(t, 1, "follows from postgres-failing")
 	for _, sample := range []string{
-		`headcount_finding{code="postgres-failing",severity="warning",node_id=""} 1`,
-		`headcount_finding{code="webhook-failing",severity="warning",node_id="",cause="postgres-failing"} 1`,
+		`headcount_finding{code="postgres-failing",node_id="",severity="warning"} 1`,
+		`headcount_finding{cause="postgres-failing",code="webhook-failing",node_id="",severity="warning"} 1`,
 		`headcount_findings{severity="warning"} 1`,
-		`headcount_shard_outbox_bytes_max{shard="1"} 1048576`,
+		`headcount_shard_outbox_bytes_max{shard="1"} 1.048576e+06`,
 	} {
 		harness.Eventually(t, harness.FindingWithin, sample, func() error { return harness.WantReply("GET", n.Base+"/metrics", "", 200, sample) })
 	}

@@ -121,7 +121,7 @@ func TestOutage(t *testing.T) {
 	workload.Verify(t, remaining, r.model(), 60, database)
 }
 
-var outboxGauge = regexp.MustCompile(`headcount_shard_outbox_(bytes|memory_bytes)\{[^}]*\} (\d+)`)
+var outboxGauge = regexp.MustCompile(`headcount_shard_outbox_(bytes|memory_bytes)\{[^}]*\} (\S+)`)
 
 // wantSpooled wants every node to have less of the outbox in memory than there is.
 func wantSpooled(t *testing.T, nodes []*harness.Node) {
@@ -133,11 +133,11 @@ func wantSpooled(t *testing.T, nodes []*harness.Node) {
 		}
 		sizes := map[string]int64{}
 		for _, found := range outboxGauge.FindAllSubmatch(got.Body, -1) {
-			size, err := strconv.ParseInt(string(found[2]), 10, 64)
+			size, err := strconv.ParseFloat(string(found[2]), 64)
 			if err != nil {
 				t.Fatal(err)
 			}
-			sizes[string(found[1])] += size
+			sizes[string(found[1])] += int64(size)
 		}
 		t.Logf("%s: %d KiB of %d KiB of the outbox are in memory", n.ID, sizes["memory_bytes"]>>10, sizes["bytes"]>>10)
 		if sizes["bytes"] == 0 || sizes["memory_bytes"] >= sizes["bytes"] {

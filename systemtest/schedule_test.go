@@ -19,6 +19,7 @@ var quickTests = harness.Suite{
 	TestClientsOfASecuredNode,
 	TestSettingsByCommandAndFile,
 	TestTheClusterReplyIsAsDescribed,
+	TestReleasedMetricsKeepTheirShape,
 	TestCommandsAndTheClientReachEveryRoute,
 
 	// Consistency.

@@ -12,7 +12,7 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-var usedBytesLine = regexp.MustCompile(`(?m)^headcount_shard_used_bytes\{shard="0"\} (\d+)$`)
+var usedBytesLine = regexp.MustCompile(`(?m)^headcount_shard_used_bytes\{shard="0"\} (\S+)$`)
 
 // fillTo writes further users until the first shard takes more than so many bytes on a node. It returns how many there
 // are then.
@@ -27,7 +27,7 @@ func fillTo(t *testing.T, n *harness.Node, users, bytes int) int {
 		if err != nil || line == nil {
 			t.Fatal(got, err)
 		}
-		if used, _ := strconv.Atoi(string(line[1])); used > bytes {
+		if used, _ := strconv.ParseFloat(string(line[1]), 64); used > float64(bytes) {
 			return users
 		}
 		var body []byte

@@ -1,13 +1,11 @@
-// Package metric adds what Prometheus' conventions ask for to VictoriaMetrics/metrics: histograms with fixed
-// bounds, and HELP and TYPE for every name. [Sums] reads what a node exposes.
 package metric
 
 import (
-	"fmt"
-	"io"
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // The upper bounds of the buckets.
@@ -23,31 +21,32 @@ var (
 // buckets is one more than the most bounds.
 const buckets = 12
 
-type histogram[T time.Duration | int] struct {
+type counts[T time.Duration | int] struct {
 	buckets [buckets]atomic.Uint64 // not yet summed up; the one after the last bound has none
 	sum     atomic.Int64
 }
 
-func (h *histogram[T]) observe(bounds []T, value T) {
+func (h *counts[T]) observe(bounds []T, value T) {
 	bucket, _ := slices.BinarySearch(bounds, value)
 	h.buckets[bucket].Add(1)
 	h.sum.Add(int64(value))
 }
 
-func (h *histogram[T]) write(w io.Writer, name, labels string, bounds []T, unit T) {
-	var total uint64
+// sample returns what has been observed so far, in multiples of unit.
+func (h *counts[T]) sample(as Histogram, bounds []T, unit T, labels []string) prometheus.Metric {
+	var count uint64
+	cumulative := make(map[float64]uint64, len(bounds))
 	for i, bound := range bounds {
-		total += h.buckets[i].Load()
-		fmt.Fprintf(w, "%s_bucket{%s,le=\"%g\"} %d\n", name, labels, float64(bound)/float64(unit), total)
+		count += h.buckets[i].Load()
+		cumulative[float64(bound)/float64(unit)] = count
 	}
-	total += h.buckets[len(bounds)].Load()
-	fmt.Fprintf(w, "%s_bucket{%s,le=\"+Inf\"} %d\n", name, labels, total)
-	fmt.Fprintf(w, "%s_sum{%s} %g\n", name, labels, float64(h.sum.Load())/float64(unit))
-	fmt.Fprintf(w, "%s_count{%s} %d\n", name, labels, total)
+	count += h.buckets[len(bounds)].Load()
+	sum := float64(h.sum.Load()) / float64(unit)
+	return orInvalid(prometheus.NewConstHistogram(as.desc, count, sum, cumulative, labels...))
 }
 
 // Durations is a histogram of seconds. The zero value is empty, and may be used by many goroutines.
-type Durations struct{ h histogram[time.Duration] }
+type Durations struct{ h counts[time.Duration] }
 
 // Observe adds a duration to the histogram.
 func (d *Durations) Observe(took time.Duration) { d.h.observe(durationBounds, took) }
@@ -58,13 +57,13 @@ func (d *Durations) Since(began time.Time) { d.Observe(time.Since(began)) }
 // IsEmpty reports whether no time was observed.
 func (d *Durations) IsEmpty() bool { return d.h.sum.Load() == 0 }
 
-// Write writes the histogram's samples. The caller must give at least one label.
-func (d *Durations) Write(w io.Writer, name, labels string) {
-	d.h.write(w, name, labels, durationBounds, time.Second)
+// Send sends the histogram to a scrape, with a value for each label of the metric.
+func (d *Durations) Send(ch chan<- prometheus.Metric, as Histogram, labels ...string) {
+	ch <- d.h.sample(as, durationBounds, time.Second, labels)
 }
 
 // Sizes is a histogram of counts, and is used like [Durations].
-type Sizes struct{ h histogram[int] }
+type Sizes struct{ h counts[int] }
 
 // Observe adds a size to the histogram.
 func (s *Sizes) Observe(size int) { s.h.observe(sizeBounds, size) }
@@ -72,5 +71,7 @@ func (s *Sizes) Observe(size int) { s.h.observe(sizeBounds, size) }
 // Sum returns all sizes together.
 func (s *Sizes) Sum() int64 { return s.h.sum.Load() }
 
-// Write writes the histogram's samples. The caller must give at least one label.
-func (s *Sizes) Write(w io.Writer, name, labels string) { s.h.write(w, name, labels, sizeBounds, 1) }
+// Send sends the histogram to a scrape, with a value for each label of the metric.
+func (s *Sizes) Send(ch chan<- prometheus.Metric, as Histogram, labels ...string) {
+	ch <- s.h.sample(as, sizeBounds, 1, labels)
+}

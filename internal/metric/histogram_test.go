@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 func TestBucketsAreCumulativeAndIncludeTheirBound(t *testing.T) {
@@ -12,9 +14,10 @@ func TestBucketsAreCumulativeAndIncludeTheirBound(t *testing.T) {
 	for _, size := range []int{0, 1, 2, 4, 5, 16384, 16385} {
 		sizes.Observe(size)
 	}
-	var got strings.Builder
-	sizes.Write(&got, "batch", `shard="1"`)
-	const want = `batch_bucket{shard="1",le="1"} 2
+	got := written(t, func(ch chan<- prometheus.Metric) { sizes.Send(ch, histogram("batch", "Help.", "shard"), "1") })
+	const want = `# HELP batch Help.
+# TYPE batch histogram
+batch_bucket{shard="1",le="1"} 2
 batch_bucket{shard="1",le="4"} 4
 batch_bucket{shard="1",le="16"} 5
 batch_bucket{shard="1",le="64"} 5
@@ -26,8 +29,8 @@ batch_bucket{shard="1",le="+Inf"} 7
 batch_sum{shard="1"} 32781
 batch_count{shard="1"} 7
 `
-	if got.String() != want {
-		t.Errorf("got\n%s\nwant\n%s", &got, want)
+	if got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}
 }
 
@@ -44,13 +47,12 @@ func TestDurationsAreWrittenInSeconds(t *testing.T) {
 		if durations.IsEmpty() {
 			t.Error("empty after two observations")
 		}
-		var got strings.Builder
-		durations.Write(&got, "took", `a="b"`)
+		got := written(t, func(ch chan<- prometheus.Metric) { durations.Send(ch, histogram("took", "Help.", "a"), "b") })
 		for _, line := range []string{
 			`took_bucket{a="b",le="0.0005"} 1`, `took_bucket{a="b",le="5"} 1`, `took_bucket{a="b",le="+Inf"} 2`, `took_sum{a="b"} 60.0005`,
 		} {
-			if !strings.Contains(got.String(), line+"\n") {
-				t.Errorf("no %s in\n%s", line, &got)
+			if !strings.Contains(got, line+"\n") {
+				t.Errorf("no %s in\n%s", line, got)
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"headcount/internal/testenv"
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/internal/testenv/scrape"
 	"headcount/pg/feed"
 	"headcount/pg/pgurl"
 	"headcount/pgsink"
@@ -25,7 +26,7 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 	w.Pass(1000)
 	after = w.Expect(s, after, "early left expired")
 	pgtest.Eventually(t, "the delay is reported", func() bool { return strings.Contains(fmt.Sprint(s.Feed().Findings()), "16m40s behind") })
-	pgtest.Eventually(t, "the delay is a metric", feedExposes(s, "headcount_feed_lag_seconds 1000"))
+	pgtest.Eventually(t, "the delay is a metric", feedExposes(t, s, "headcount_feed_lag_seconds 1000"))
 	w.lead(s, 0)
 	w.Expect(s, after, "bob left expired")
 	if days, err := s.Feed().Days(pgtest.Soon(t), "s"); err != nil || !slices.Equal(days, []feed.Day{{At: copytest.Epoch / 86400 * 86400, Entered: 3, Left: 2}}) {
@@ -33,11 +34,9 @@ func TestRenewalInTheOutboxPreventsTheExpiry(t *testing.T) {
 	}
 }
 
-func feedExposes(s *pgsink.Sink, sample string) func() bool {
+func feedExposes(t *testing.T, s *pgsink.Sink, sample string) func() bool {
 	return func() bool {
-		var text strings.Builder
-		s.Feed().WriteMetrics(&text)
-		return strings.Contains(text.String(), sample+"\n")
+		return strings.Contains(scrape.Samples(t, s.Feed().Collect), sample+"\n")
 	}
 }
 
@@ -52,7 +51,7 @@ func TestTheMaintainerCountsEvents(t *testing.T) {
 	w.Await(`seeding IS NULL FROM headcount_watches`)
 	w.lead(s, 0)
 	w.Write(put("ann", "s", farOff), put("bob", "s", farOff), put("ann", "other", farOff))
-	pgtest.Eventually(t, "two events", feedExposes(s, "headcount_feed_events_total 2"))
+	pgtest.Eventually(t, "two events", feedExposes(t, s, "headcount_feed_events_total 2"))
 }
 
 func TestRenewalWritesNoTimer(t *testing.T) {

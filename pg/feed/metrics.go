@@ -2,19 +2,20 @@ package feed
 
 import (
 	"cmp"
-	"io"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"headcount/internal/metric"
 )
 
-// WriteMetrics writes the feed's metrics in the Prometheus text format.
-func (f *Feed) WriteMetrics(w io.Writer) {
+// Collect sends the feed's metrics.
+func (f *Feed) Collect(ch chan<- prometheus.Metric) {
 	facts := f.Facts()
-	metrics.WriteGaugeUint64(w, "headcount_feed_watches", uint64(len(facts.Watches)))
-	metrics.WriteCounterUint64(w, "headcount_feed_events_total", f.events.Load())
+	metric.FeedWatches.Send(ch, float64(len(facts.Watches)))
+	metric.FeedEvents.Send(ch, float64(f.events.Load()))
 	if mt := f.maintainer.Load(); mt != nil && len(facts.Watches) > 0 {
 		complete := cmp.Or(mt.expired.Load(), mt.unneeded.Load())
-		metrics.WriteGaugeUint64(w, "headcount_feed_lag_seconds", uint64(max(facts.Now-complete, 0)))
+		metric.FeedLagSeconds.Send(ch, float64(max(facts.Now-complete, 0)))
 	}
 }
 

@@ -1,12 +1,12 @@
 package webhook
 
 import (
-	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
+
+	"headcount/internal/metric"
 )
 
 // Status is what the node that sends a webhook knows of it.
@@ -65,15 +65,15 @@ func (s *Set) Status() (all []Status) {
 	return all
 }
 
-// WriteMetrics writes the metrics of each webhook in the Prometheus text format.
-func (s *Set) WriteMetrics(w io.Writer) {
+// Collect sends the metrics of each webhook.
+func (s *Set) Collect(ch chan<- prometheus.Metric) {
 	for _, hook := range s.hooks() {
-		t, labels := s.tallyOf(hook.Name), fmt.Sprintf("{webhook=%q}", hook.Name)
-		metrics.WriteCounterUint64(w, "headcount_webhook_deliveries_total"+labels, t.deliveries.Load())
-		metrics.WriteCounterUint64(w, "headcount_webhook_events_total"+labels, t.events.Load())
-		metrics.WriteCounterUint64(w, "headcount_webhook_failures_total"+labels, t.failures.Load())
+		t := s.tallyOf(hook.Name)
+		metric.WebhookDeliveries.Send(ch, float64(t.deliveries.Load()), hook.Name)
+		metric.WebhookEvents.Send(ch, float64(t.events.Load()), hook.Name)
+		metric.WebhookFailures.Send(ch, float64(t.failures.Load()), hook.Name)
 		if lag := t.lag.Load(); lag != nil {
-			metrics.WriteGaugeFloat64(w, "headcount_webhook_lag_seconds"+labels, lag.Seconds())
+			metric.WebhookLagSeconds.Send(ch, lag.Seconds(), hook.Name)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/internal/testenv/scrape"
 	"headcount/pg/feed"
 )
 
@@ -111,9 +112,8 @@ func TestStatusAndMetricsCountWhatTheReceiverGot(t *testing.T) {
 			t.Helper()
 			r.Unlock()
 			defer r.Lock()
-			var text strings.Builder
-			r.set.WriteMetrics(&text)
-			got := strings.Join(strings.Fields(strings.NewReplacer("headcount_webhook_", "", `{webhook="crm"}`, "").Replace(text.String())), " ")
+			text := scrape.Samples(t, r.set.Collect)
+			got := strings.Join(strings.Fields(strings.NewReplacer("headcount_webhook_", "", `{webhook="crm"}`, "").Replace(text)), " ")
 			if got != samples || !slices.Equal(r.set.Status(), status) {
 				t.Errorf("got %s and %v, want %s and %v", got, r.set.Status(), samples, status)
 			}

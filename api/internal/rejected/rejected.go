@@ -3,16 +3,16 @@
 package rejected
 
 import (
-	"io"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"headcount/internal/errcode"
+	"headcount/internal/metric"
 	"headcount/internal/ratelog"
 )
 
@@ -98,12 +98,12 @@ func (l *Log) Recent(now time.Time) (read, rejected uint64, mostly Cause) {
 	return max(l.Read.Load()-l.older.read, rejected), rejected, Cause(slices.Index(recent[:], slices.Max(recent[:])))
 }
 
-// WriteMetrics writes a counter for each cause, also of zero, so that the first rejection shows as an increase.
-func (l *Log) WriteMetrics(w io.Writer) {
+// Collect sends a counter for each cause, also of zero, so that the first rejection shows as an increase.
+func (l *Log) Collect(ch chan<- prometheus.Metric) {
 	l.mu.Lock()
 	all := l.all
 	l.mu.Unlock()
 	for cause, n := range all {
-		metrics.WriteCounterUint64(w, `headcount_records_rejected_total{cause="`+Cause(cause).String()+`"}`, n)
+		metric.RecordsRejected.Send(ch, float64(n), Cause(cause).String())
 	}
 }

@@ -4,12 +4,12 @@ package written
 
 import (
 	"errors"
-	"io"
 	"sync/atomic"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"headcount/fsm"
+	"headcount/internal/metric"
 	"headcount/node"
 )
 
@@ -65,9 +65,9 @@ func (c *Counters) add(status fsm.Status, n uint64) {
 	c.byStatus[status].Add(n)
 }
 
-// WriteMetrics writes a counter for each status, also of zero, so that the first write shows as an increase.
-func (c *Counters) WriteMetrics(w io.Writer) {
+// Collect sends a counter for each status, also of zero, so that the first write shows as an increase.
+func (c *Counters) Collect(ch chan<- prometheus.Metric) {
 	for _, label := range labels {
-		metrics.WriteCounterUint64(w, `headcount_writes_total{status="`+label.name+`"}`, c.byStatus[label.status].Load())
+		metric.Writes.Send(ch, float64(c.byStatus[label.status].Load()), label.name)
 	}
 }

@@ -4,11 +4,11 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"io"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
 
+	"headcount/internal/metric"
 	"headcount/internal/saved"
 	"headcount/internal/wait"
 	"headcount/node/internal/peers"
@@ -70,9 +70,9 @@ func (sv *Service) tellLatest(_ context.Context, sum []byte) ([]byte, error) {
 	return saved.Note(l.asOf, l.counts), nil
 }
 
-// WriteMetrics appends the metrics of saved audiences in the Prometheus text format.
-func (sv *Service) WriteMetrics(w io.Writer) {
-	metrics.WriteGaugeUint64(w, "headcount_saved_audiences", uint64(len(sv.Document.Newest().Audiences)))
-	metrics.WriteGaugeUint64(w, "headcount_saved_audiences_as_of_seconds", uint64(sv.latest.Load().asOf))
-	metrics.WriteCounterFloat64(w, "headcount_saved_audiences_scan_seconds_total", time.Duration(sv.worked.Load()).Seconds())
+// Collect sends the metrics of saved audiences.
+func (sv *Service) Collect(ch chan<- prometheus.Metric) {
+	metric.SavedAudiences.Send(ch, float64(len(sv.Document.Newest().Audiences)))
+	metric.SavedAudiencesAsOfSeconds.Send(ch, float64(sv.latest.Load().asOf))
+	metric.SavedAudiencesScanSeconds.Send(ch, time.Duration(sv.worked.Load()).Seconds())
 }

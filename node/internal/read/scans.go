@@ -4,13 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"sync/atomic"
 	"time"
 
-	"github.com/VictoriaMetrics/metrics"
+	"github.com/prometheus/client_golang/prometheus"
 
 	"headcount/fsm"
+	"headcount/internal/metric"
 	"headcount/node/internal/fault"
 	"headcount/transport"
 )
@@ -159,18 +159,18 @@ func busyf(format string, args ...any) error {
 	return &fault.Busy{Reason: fmt.Sprintf(format, args...), RetryAfter: heavyRetryAfter}
 }
 
-// WriteMetrics appends the queue's metrics in the Prometheus text format.
-func (q *ScanQueue) WriteMetrics(w io.Writer) {
-	q.overlaps.writeMetrics(w, "headcount_overlaps")
-	q.audiences.writeMetrics(w, "headcount_audiences")
-	metrics.WriteGaugeUint64(w, "headcount_scans_running", uint64(len(q.places)+len(q.quick)))
-	metrics.WriteGaugeUint64(w, "headcount_scans_waiting", uint64(q.waiting.Load()))
-	metrics.WriteCounterFloat64(w, "headcount_scans_wait_seconds_total", time.Duration(q.waited.Load()).Seconds())
+// Collect sends the queue's metrics.
+func (q *ScanQueue) Collect(ch chan<- prometheus.Metric) {
+	q.overlaps.collect(ch, metric.OverlapsInProgress, metric.Overlaps)
+	q.audiences.collect(ch, metric.AudiencesInProgress, metric.Audiences)
+	metric.ScansRunning.Send(ch, float64(len(q.places)+len(q.quick)))
+	metric.ScansWaiting.Send(ch, float64(q.waiting.Load()))
+	metric.ScansWaitSeconds.Send(ch, time.Duration(q.waited.Load()).Seconds())
 }
 
-func (s *heavyStats) writeMetrics(w io.Writer, prefix string) {
-	metrics.WriteGaugeUint64(w, prefix+"_in_progress", uint64(s.underWay.Load()))
+func (s *heavyStats) collect(ch chan<- prometheus.Metric, underWay, ended metric.Value) {
+	underWay.Send(ch, float64(s.underWay.Load()))
 	for outcome, name := range heavyOutcomeNames {
-		metrics.WriteCounterUint64(w, fmt.Sprintf("%s_total{outcome=%q}", prefix, name), s.ended[outcome].Load())
+		ended.Send(ch, float64(s.ended[outcome].Load()), name)
 	}
 }

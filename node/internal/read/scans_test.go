@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/testenv/scrape"
 	"headcount/node/internal/fault"
 )
 
@@ -39,15 +40,9 @@ func wantBusy(t *testing.T, err error, words string) {
 	}
 }
 
-func scanMetrics(q *ScanQueue) []string {
-	var text strings.Builder
-	q.WriteMetrics(&text)
-	return strings.Split(text.String(), "\n")
-}
-
 func wantMetrics(t *testing.T, q *ScanQueue, lines ...string) {
 	t.Helper()
-	got := scanMetrics(q)
+	got := strings.Split(scrape.Samples(t, q.Collect), "\n")
 	for _, line := range lines {
 		if !slices.Contains(got, "headcount_"+line) {
 			t.Errorf("the metrics lack %s: %q", line, got)
