@@ -136,16 +136,14 @@ func TestVersionIsANumberAndThenTheCommit(t *testing.T) {
 	}
 }
 
-// A configuration of an earlier version works, and one line of the log says what is left of it.
-func TestServeNamesRetiredKeysOnce(t *testing.T) {
+func TestServeRefusesAPortThatIsTaken(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer ln.Close()
 	file := filepath.Join(t.TempDir(), "cluster.yml")
-	text := "raft: {spare_delay: 10ms}\npostgres: {flush_percent: 40}\n" +
-		"nodes:\n  - {id: n1, http: \"" + ln.Addr().String() + "\", peer: \"127.0.0.1:2\", gossip: \"127.0.0.1:3\"}\n"
+	text := "nodes:\n  - {id: n1, http: \"" + ln.Addr().String() + "\", peer: \"127.0.0.1:2\", gossip: \"127.0.0.1:3\"}\n"
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -153,9 +151,6 @@ func TestServeNamesRetiredKeysOnce(t *testing.T) {
 	status := Main(t.Context(), []string{"serve", "--config", file, "--node", "n1"}, &out, &out)
 	if status != exitFailed || !strings.Contains(out.String(), "address already in use") {
 		t.Errorf("status %d on a port that is taken: %s", status, out.String())
-	}
-	if strings.Count(out.String(), "level=WARN") != 1 || !strings.Contains(out.String(), `keys="raft.spare_delay, postgres.flush_percent"`) {
-		t.Errorf("it does not warn once of both keys: %s", out.String())
 	}
 }
 

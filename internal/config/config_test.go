@@ -231,23 +231,23 @@ func TestLoadNamesTheMissingFile(t *testing.T) {
 	}
 }
 
-// Files of an earlier version are read as before: the repository's, and the one that
-// headcount dev wrote.
-func TestRetiredKeysAreNamedAndDoNothing(t *testing.T) {
+// The files are those of release 0.1.0: the repository's, and the one that headcount dev wrote.
+func TestFilesOfTheFirstReleaseNeedOnlyTwoKeysRemoved(t *testing.T) {
 	t.Setenv(config.PostgresURLEnv, "")
-	for file, retired := range map[string][]string{
-		"cluster-700991f.yml": {"postgres.flush_percent", "raft.spare_delay"},
-		"dev-700991f.yml":     {"raft.spare_delay", "postgres.flush_percent"},
-	} {
-		c, err := config.Load(filepath.Join("testdata", file))
+	for _, file := range []string{"cluster-700991f.yml", "dev-700991f.yml"} {
+		text, err := os.ReadFile(filepath.Join("testdata", file))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !reflect.DeepEqual(c.Retired, retired) || len(c.Nodes) != 3 {
-			t.Errorf("%s: retired keys %q in a file of %d nodes, want %q in one of 3", file, c.Retired, len(c.Nodes), retired)
+		_, err = config.Parse(file, text)
+		for _, key := range []string{"postgres.flush_percent", "raft.spare_delay"} {
+			if err == nil || !strings.Contains(err.Error(), key+": unknown key: remove it") {
+				t.Errorf("%s: no advice to remove %s: %v", file, key, err)
+			}
 		}
-	}
-	if c := mustParse(t, oneNode+"raft: {spare_delay: [a, b], log_store: bolt}\n"); c.Raft.LogStore != "bolt" || len(c.Retired) != 1 {
-		t.Errorf("beside a retired key: %+v", c)
+		without := regexp.MustCompile(`(?m)^ *(flush_percent|spare_delay):.*$`).ReplaceAll(text, nil)
+		if c, err := config.Parse(file, without); err != nil || len(c.Nodes) != 3 {
+			t.Errorf("%s without those keys: %v", file, err)
+		}
 	}
 }

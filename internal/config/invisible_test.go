@@ -15,7 +15,7 @@ func TestAnInvisibleCharacterIsNamed(t *testing.T) {
 		{"log:\n  le\ufeffvel: info\n", "2: column 5 has a byte order mark (U+FEFF): delete it"},
 		{"\n# é\u2028b\n", "2: column 4 has an invisible character (U+2028): delete it"},
 		{"\n# it\u0092s\n", "2: column 5 has an invisible character (U+0092): delete it"},
-		{"log: # a\u00a0b\n  colour: red\n", "2: log.colour: unknown key: known here: level, format"},
+		{"log: # a\u00a0b\n  colour: red\n", "2: log.colour: unknown key: remove it, or write one of these: level, format"},
 	} {
 		wantProblems(t, c[0]+oneNode, "cluster.yml:"+c[1])
 	}

@@ -32,6 +32,9 @@ type Schedule struct {
 
 // Days of month and of week combine as in crontab(5): if both are restricted,
 // one of them is enough.
+//
+// Nodes of two releases must agree on every tick, so a new version of go-cron must
+// parse alike. 0.19 does not: it takes other days for a range such as FRI-MON/3.
 var parser = cron.MustNewParser(cron.Minute | cron.Hour | cron.Dom | cron.Month | cron.Dow | cron.Descriptor | cron.DowOrDom).
 	WithMaxSearchYears(searchYearsMax)
 
@@ -106,7 +109,8 @@ func (s Schedule) Next(after time.Time) time.Time {
 // nextMatch walks from one change of the clock to the next. Between two changes
 // the offset is fixed, and there the cron fields are matched: matched across a
 // change, go-cron's answer would depend on where the search starts, and a day
-// without midnight would be left out.
+// without midnight would be left out. Its version 0.19 mends those, but puts a
+// skipped 02:30 at 03:30, and returns a repeated 02:30 twice.
 func (s Schedule) nextMatch(after time.Time) time.Time {
 	spec := *s.spec
 	for {

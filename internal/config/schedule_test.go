@@ -40,6 +40,9 @@ func TestNext(t *testing.T) {
 		{"0 0 13 * 5", "UTC", "2026-01-01T00:00:00Z", "2026-01-02T00:00:00Z"},
 		{"0 0 13 * 5", "UTC", "2026-01-09T00:00:00Z", "2026-01-13T00:00:00Z"},
 
+		// A step in a range that wraps around the week counts Sunday twice, as 7 and as 0.
+		{"0 0 * * FRI-MON/3", "UTC", "2026-01-02T00:00:00Z", "2026-01-04T00:00:00Z"},
+
 		// Berlin, March 29: from 01:00Z on it is 03:00, not 02:00.
 		{"30 2 * * *", "Europe/Berlin", "2026-03-28T01:30:00Z", "2026-03-29T01:00:00Z"},
 		{"30 2 * * *", "Europe/Berlin", "2026-03-29T01:00:00Z", "2026-03-30T00:30:00Z"},

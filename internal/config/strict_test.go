@@ -19,7 +19,7 @@ func TestStrict(t *testing.T) {
 		},
 		"unknown key, none near": {
 			"log:\n  colour: red\n",
-			`cluster.yml:7: log.colour: unknown key: known here: level, format`,
+			`cluster.yml:7: log.colour: unknown key: remove it, or write one of these: level, format`,
 		},
 		"unknown section": {
 			"postgress:\n  url: \"\"\n",
@@ -35,7 +35,7 @@ func TestStrict(t *testing.T) {
 		},
 		"merge key": {
 			"log:\n  <<: {level: info}\n",
-			`cluster.yml:7: log.<<: unknown key: known here: level, format`,
+			`cluster.yml:7: log.<<: unknown key: remove it, or write one of these: level, format`,
 		},
 		"no word for a key": {
 			"log:\n  [level]: info\n",

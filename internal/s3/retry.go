@@ -3,7 +3,6 @@ package s3
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/http"
 	"strings"
 	"time"
@@ -12,20 +11,25 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws/retry"
 	"github.com/aws/smithy-go/middleware"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+	"github.com/cenkalti/backoff/v5"
+
+	"headcount/internal/wait"
 )
 
 const (
 	patience    = 2 * time.Minute // with one request, from its first failure
-	pauseMin    = 250 * time.Millisecond
-	pauseMax    = 10 * time.Second
-	renewalsMax = 2 // in a row: then the source of the credentials has no better ones
+	pauseFirst  = 200 * time.Millisecond
+	pauseMax    = 8 * time.Second // before jitter
+	renewalsMax = 2               // in a row: then the source of the credentials has no better ones
 )
 
 // persist goes around the SDK's own retries, which end within seconds, and take expired credentials for final.
 func (b *Bucket) persist(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleFinalize(ctx, in)
 	end := time.Now().Add(patience)
-	for pause, renewals := pauseMin, 0; err != nil && time.Now().Before(end); pause = min(2*pause, pauseMax) {
+	pauses := backoff.ExponentialBackOff{InitialInterval: pauseFirst, Multiplier: 2, MaxInterval: pauseMax, RandomizationFactor: 0.25}
+	renewals := 0
+	for err != nil && time.Now().Before(end) {
 		switch {
 		case mayBeExpired(err) && renewals < renewalsMax && b.keys.reload(ctx) == nil:
 			renewals++
@@ -34,15 +38,13 @@ func (b *Bucket) persist(ctx context.Context, in middleware.FinalizeInput, next 
 		default:
 			return out, metadata, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause/2 + rand.N(pause/2)):
-		}
+		wait.Pause(ctx, pauses.NextBackOff())
 		if in.Request.(*smithyhttp.Request).RewindStream() != nil {
 			break
 		}
 		last := err
-		if out, metadata, err = next.HandleFinalize(ctx, in); err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		out, metadata, err = next.HandleFinalize(ctx, in)
+		if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 			return out, metadata, last // which says why the time ran out
 		}
 	}
