@@ -100,7 +100,7 @@ func (c *Client) attempt(ctx context.Context, at int, r request, value any) (htt
 
 	status, header, body, err := c.exchange(message)
 	if r.bulk {
-		c.late.learn(header, r.effects)
+		c.late.learn(header)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil:

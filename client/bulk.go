@@ -35,7 +35,7 @@ type BulkResult struct {
 type Rejection struct {
 	Record int64  `json:"record"`         // the record's position in the stream, from 1
 	Reason string `json:"reason"`         // the explanation, for people
-	Code   string `json:"code,omitempty"` // for programs, such as segments-full; "" from a node before release 0.7.0
+	Code   string `json:"code,omitempty"` // for programs, such as segments-full
 }
 
 // PutAll puts a stream of memberships, in sequential requests of at most 10,000 records. A rejected membership is counted in

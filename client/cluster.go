@@ -12,7 +12,7 @@ import (
 type ClusterStatus struct {
 	Cluster    ClusterSettings `json:"cluster"`    // the properties of the whole cluster
 	AnsweredBy string          `json:"answeredBy"` // the ID of the node that answered
-	Findings   []Finding       `json:"findings"`   // what is wrong, the worst first; nil: the node is too old to say
+	Findings   []Finding       `json:"findings"`   // what is wrong, the worst first
 	Nodes      []NodeStatus    `json:"nodes"`
 	Shards     []ShardStatus   `json:"shards"`
 	Tick       TickStatus      `json:"tick"`
@@ -125,7 +125,7 @@ type TickStatus struct {
 // CopyStatus describes how well the copy in PostgreSQL keeps up with all shards together.
 type CopyStatus struct {
 	// State is current, catching-up, falling-behind, or behind if the trend is not known. It is empty if the cluster does not
-	// copy, or the node is too old to say.
+	// copy.
 	State string `json:"state"`
 
 	// WrittenPerSecond and CopiedPerSecond are the recent rates of rows in the shards whose copy is behind.

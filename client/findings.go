@@ -14,7 +14,7 @@ type Finding struct {
 	Advice   string      `json:"advice"`  // what to do
 
 	// Segments are the titles that Message names. MoreSegments is true if the finding also concerns segments that it does not
-	// name. Nodes before release 0.7.0 set neither field.
+	// name.
 	Segments     []string `json:"segments,omitempty"`
 	MoreSegments bool     `json:"moreSegments,omitempty"`
 

@@ -63,22 +63,6 @@ func TestAWriteWaitsOnlyForAttemptsThatCouldUndoIt(t *testing.T) {
 	}
 }
 
-func TestSettleFailsWhereAnOlderClusterHasNoBound(t *testing.T) {
-	t.Parallel()
-	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) }))
-	defer node.Close()
-	headcount, err := client.New(client.Options{}, node.URL)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := headcount.WriteAll(t.Context(), slices.Values([]client.Change{{}, {Remove: true}})); err == nil {
-		t.Fatal("the write has succeeded")
-	}
-	if err := headcount.Settle(t.Context()); err == nil {
-		t.Error("it has settled")
-	}
-}
-
 func TestAnOrderedRemovalIsRepeatedAndStands(t *testing.T) {
 	t.Parallel()
 	node, ann := clienttest.New(t), client.Membership{ID: "ann", Segment: "cart"}

@@ -23,7 +23,7 @@ var (
 // Problem is a reply with an HTTP error status, from a node or a proxy. Find it in an error with [errors.As].
 type Problem struct {
 	Status     int           // the HTTP status
-	Code       string        // for programs, such as no-such-segment; "" from a proxy, or a node before release 0.7.0
+	Code       string        // for programs, such as no-such-segment; "" from a proxy
 	Detail     string        // says what to change; one line
 	RetryAfter time.Duration // 0 where the node named no time
 

@@ -11,8 +11,7 @@ type TokenInfo struct {
 	Roles  []string `json:"roles"`
 	Prefix string   `json:"prefix"` // the prefix of the titles that the token may see or change
 
-	// LifetimeMax and ProtectedSegments say which writes the node refuses. They are empty for a token that may not write, and
-	// from nodes before release 0.7.0.
+	// LifetimeMax and ProtectedSegments say which writes the node refuses. They are empty for a token that may not write.
 	LifetimeMax       int64    `json:"lifetimeMaxSeconds"` // write.lifetime_max, in seconds
 	ProtectedSegments []string `json:"protectedSegments"`  // the protected segments that begin with Prefix
 }

@@ -38,7 +38,7 @@ type UploadTally struct {
 }
 
 // BeginUpload opens an upload. Call it before you read the data to upload, so that writes made after that reading count as
-// later. Call [Upload.End] when done. Until all nodes are upgraded, the error has a [*Problem] with status 404 or 409.
+// later. Call [Upload.End] when done.
 func (c *Client) BeginUpload(ctx context.Context, o UploadOptions) (*Upload, error) {
 	body := uploadBody{Kind: "add", Segments: o.Segments}
 	if o.Replace {

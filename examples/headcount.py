@@ -687,7 +687,7 @@ class _Sender:
         unnamed = reply["rejected"] - len(named)
         settled = records[: named[-1]["record"]] if unnamed else records
         for rejection in named:
-            self.report(records[rejection["record"] - 1], HeadcountError(rejection["reason"], code=rejection.get("code", "")))
+            self.report(records[rejection["record"] - 1], HeadcountError(rejection["reason"], code=rejection["code"]))
         del batch.records[: len(settled)]
         batch.failures.clear()
         for held in self.inbox.held:
