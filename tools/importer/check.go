@@ -68,11 +68,10 @@ func (m *importer) passOn(f *source.Found) {
 
 // rejected takes note of a record that has passed the checks, and that the cluster refuses.
 func (c *checks) rejected(e entry, code errcode.Code) {
-	tooFar := code == errcode.ExpiryTooFar
 	if e.Expiry == record.Never && !e.Remove {
 		c.permanent--
-	} else {
-		c.farRefused = c.farRefused || tooFar
+	} else if code == errcode.ExpiryTooFar {
+		c.farRefused = true
 	}
 }
 

@@ -2,6 +2,7 @@ package importer
 
 import (
 	"errors"
+	"slices"
 
 	"headcount/client"
 	"headcount/internal/errcode"
@@ -12,6 +13,12 @@ import (
 func hasCode(err error, code errcode.Code) bool {
 	problem, ok := errors.AsType[*client.Problem](err)
 	return ok && problem.Code == code
+}
+
+// hasStatus reports whether the last answer to a failed request has one of the HTTP statuses.
+func hasStatus(err error, statuses ...int) bool {
+	problem, ok := errors.AsType[*client.Problem](err)
+	return ok && slices.Contains(statuses, problem.Status)
 }
 
 // reasonFor says why the cluster has rejected an entry. The cluster's own words on an expiry name a key and an offset of

@@ -6,30 +6,27 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/draft"
 	"headcount/internal/errcode"
 )
 
-// tidyTimeout bounds the wait for a request that is under way at an interruption, and for the removal of a draft.
+// tidyTimeout bounds the wait for a request that is under way at an interruption, and for the end of the upload.
 const tidyTimeout = 10 * time.Second
 
-// lingering returns a context that ends a while after ctx. A request that was cut off could still be applied later,
-// and make a draft again that has been removed. Nodes of earlier releases would keep that.
+// lingering returns a context that ends a while after ctx, so that a request that is under way gets its answer.
 func lingering(ctx context.Context, while time.Duration) (context.Context, func()) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() { time.AfterFunc(while, cancel) })
 	return later, func() { stop(); cancel() }
 }
 
-// unusedDraft returns the title of a new draft for a segment.
-func (m *importer) unusedDraft(segment string) (title string) {
-	title, m.nextDraft = m.nextDraft.Title(segment), m.nextDraft.Next()
-	return title
-}
+// unusedTitle returns a title that no segment has, and that lies within every prefix within which a segment lies.
+func unusedTitle(segment string) string { return draft.First().Title(segment) }
 
-// tryReplacing finds out whether a token or a proxy forbids replacing, before there is a draft that could not be removed
-// either. It offers a draft without members, which a node refuses with a code of its own.
+// tryReplacing finds out whether a token or a proxy forbids replacing, before a list is sent in vain. It offers a segment
+// without members, which a node refuses with a code of its own.
 func (m *importer) tryReplacing(ctx context.Context, title string) error {
-	_, err := m.headcount.Replace(ctx, title, m.unusedDraft(title))
+	_, err := m.headcount.Replace(ctx, title, unusedTitle(title))
 	if err == nil || hasCode(err, errcode.NoSuchSegment) {
 		return nil
 	}

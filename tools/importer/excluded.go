@@ -15,35 +15,41 @@ type unlisted struct{ error }
 
 func (u unlisted) Unwrap() error { return u.error }
 
+// unlistedError adds to the cause of a failed round what [importer.takeOutExcluded] has then done to the segment.
+func unlistedError(cause error, title string, removed int64, failure error) error {
+	switch {
+	case failure != nil:
+		return fmt.Errorf("%w; nobody was added to %q, and the segment may still have users whom the audience excludes: %v", cause, title, failure)
+	case removed == 0:
+		return fmt.Errorf("%w; nobody was added to %q, and nobody was taken out, so %[2]q is as it was", cause, title)
+	}
+	return fmt.Errorf("%w; nobody was added to %q, and the segment has lost %s whom the audience excludes", cause, title, display.Counted(removed, "user"))
+}
+
 // takeOutExcluded removes those members of a segment whom an audience excludes, as memory has it. So an opt-out does not wait
-// for a list that is whole. It returns the end of a sentence about the outcome.
-func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title string) string {
+// for a list that is whole.
+func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title string) (removed int64, _ error) {
 	var ids []string
-	var removed int64
 	flush := func() error {
 		n, err := m.removeExcluded(ctx, e, title, ids)
-		ids, removed = ids[:0], removed+n
+		removed += n
+		ids = ids[:0]
 		return err
 	}
-	var err error
-	for id, failure := range m.headcount.AllMembers(ctx, client.Quote(title), client.Linearizable()) {
-		if ids, err = append(ids, id), failure; err == nil && len(ids) == importRecordsMax {
-			err = flush()
-		}
+	for id, err := range m.headcount.AllMembers(ctx, client.Quote(title), client.Linearizable()) {
 		if err != nil {
-			break
+			return removed, err
+		}
+		ids = append(ids, id)
+		if len(ids) < importRecordsMax {
+			continue
+		}
+		if err := flush(); err != nil {
+			return removed, err
 		}
 	}
-	if err == nil {
-		err = flush()
-	}
-	if err != nil {
-		return fmt.Sprintf("and the segment may still have users whom the audience excludes: %v", err)
-	}
-	if removed == 0 {
-		return fmt.Sprintf("and nobody was taken out, so %q is as it was", title)
-	}
-	return fmt.Sprintf("and the segment has lost %s whom the audience excludes", display.Counted(removed, "user"))
+	err := flush()
+	return removed, err
 }
 
 func (m *importer) removeExcluded(ctx context.Context, e audience.Expr, title string, ids []string) (removed int64, _ error) {

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"headcount/client"
-	"headcount/internal/draft"
 	"headcount/internal/record"
 	"headcount/tools/dial"
 	"headcount/tools/source"
@@ -62,7 +61,8 @@ type Options struct {
 //
 // Refused records do not stop it. They are reported, and the error at the end says how many.
 //
-// With Replace it reads the whole source before it posts anything, into a temporary file if the source is large.
+// With Replace it reads the whole source before it posts anything, into a temporary file if the source is large. It then
+// needs an upload, and posts nothing if a proxy blocks that.
 func Run(ctx context.Context, o Options) error {
 	return OpenAndRun(ctx, o, func() (source.Source, string, error) { return o.From, o.File, nil })
 }
@@ -224,8 +224,7 @@ type importer struct {
 	file      stateFile
 	state     importState
 	refusals  *os.File // nil: none
-	draft     string   // takes the records in place of their segment; "": none
-	nextDraft draft.ID
+	standIn   string   // the title that is sent in place of a record's own, by [importer.tryExpiry]; "": none
 
 	began   time.Time
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy

@@ -103,6 +103,19 @@ func TestImportGoesOnWhereItWasBrokenOff(t *testing.T) {
 	}
 }
 
+func TestAStateFileOfTheFirstReleaseResumesWithAWarning(t *testing.T) {
+	server := clienttest.New(t)
+	state := filepath.Join(t.TempDir(), "state")
+	if err := os.WriteFile(state, []byte(`{"source":"numbers","cluster":"5f0c","mark":"6","records":7,"refused":0}`), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out bytes.Buffer
+	err := importer.Run(t.Context(), importer.Options{URL: server.URL, From: &numbers{n: 10}, State: state, Out: &out})
+	if err != nil || server.Memberships() != 3 || !strings.Contains(out.String(), "warning: the earlier run had no upload") {
+		t.Errorf("%v, and %d memberships: %s", err, server.Memberships(), &out)
+	}
+}
+
 func TestImportRefusesTheStateOfAnother(t *testing.T) {
 	server := clienttest.New(t)
 	state := filepath.Join(t.TempDir(), "state")

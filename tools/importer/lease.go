@@ -2,10 +2,9 @@ package importer
 
 import (
 	"context"
-	"errors"
+	"fmt"
 	"iter"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -29,8 +28,8 @@ const (
 // is written meanwhile must stand.
 type lease struct {
 	begun   chan struct{}  // closed when the next four are set, and [Options.Segment] is named
-	upload  *client.Upload // nil if there is none
-	absent  error          // why the cluster offers none
+	upload  *client.Upload // nil if there is none, which only an import that adds may go on with
+	absent  error          // why the token or a proxy allows none
 	err     error          // why the import cannot begin
 	begunAt time.Time      // zero if an earlier run has begun it
 
@@ -52,12 +51,13 @@ func (m *importer) beginLease(ctx context.Context) {
 	resumed := m.state.Upload
 	l.running.Go(func() {
 		l.upload, l.err = m.beginUpload(ctx, resumed)
-		if !m.o.Replace && hasStatus(l.err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed, http.StatusConflict) {
+		switch {
+		case !m.o.Replace && isDenied(l.err):
 			l.absent, l.err = l.err, nil
-		}
-		if l.upload != nil && m.o.Replace && m.o.Segment != "" {
+		case m.o.Replace && l.err == nil && m.o.Segment != "":
 			l.err = l.upload.Renew(ctx, m.o.Segment)
 		}
+		l.err = withProxyAdvice(l.err)
 		if l.upload != nil && l.upload.ID() != resumed {
 			l.begunAt = time.Now()
 		}
@@ -67,13 +67,22 @@ func (m *importer) beginLease(ctx context.Context) {
 			return
 		}
 		l.running.Go(func() { l.renew(ctx) })
-		l.named <- l.name(ctx)
+		l.named <- withProxyAdvice(l.name(ctx))
 	})
 }
 
-func hasStatus(err error, statuses ...int) bool {
-	problem, ok := errors.AsType[*client.Problem](err)
-	return ok && slices.Contains(statuses, problem.Status)
+// isDenied reports whether a node or a proxy does not allow a request.
+func isDenied(err error) bool {
+	return hasStatus(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound, http.StatusMethodNotAllowed)
+}
+
+// withProxyAdvice explains the error of a request to /uploads, if a proxy has denied it. A node's own problems have a code.
+func withProxyAdvice(err error) error {
+	if !isDenied(err) || !hasCode(err, "") {
+		return err
+	}
+	return fmt.Errorf("%w; a proxy blocks /uploads, and a replacement without an upload could undo erasures: "+
+		"let the proxy pass /uploads and the paths below it, or give --url the address of a node", err)
 }
 
 // beginUpload resumes the upload of an earlier run, or begins a new upload. It returns nil for a stream.
@@ -81,14 +90,19 @@ func (m *importer) beginUpload(ctx context.Context, resumed string) (*client.Upl
 	if err := firstAnswer(ctx, m.headcount, firstAnswerMax); err != nil || m.o.Stream {
 		return nil, err
 	}
+	const consequence = "so this run brings back the users in its input who were erased since the earlier run began"
 	if resumed != "" {
 		u := m.headcount.ResumeUpload(resumed)
-		if err := u.Renew(ctx); err == nil {
+		err := u.Renew(ctx)
+		if err == nil {
 			return u, nil
-		} else if !hasStatus(err, http.StatusNotFound) {
+		}
+		if !hasStatus(err, http.StatusNotFound) {
 			return nil, err
 		}
-		m.say("warning: the upload of the earlier run has ended, so this run brings back the users in its input who were erased since the earlier run began")
+		m.say("warning: the upload of the earlier run has ended, %s", consequence)
+	} else if m.resumed {
+		m.say("warning: the earlier run had no upload, %s", consequence)
 	}
 	o := client.UploadOptions{Replace: m.o.Replace}
 	switch {
@@ -200,7 +214,7 @@ func (m *importer) writeAll(ctx context.Context, changes iter.Seq[client.Change]
 	result, err := m.headcount.WriteAll(ctx, changes)
 	if err == nil { // a token that may not write at all needs other advice
 		m.lease.warning.Do(func() {
-			m.say("warning: this command may undo erasures and other writes that are made while it runs: upgrade all nodes, and let proxies pass /uploads (%v)", m.lease.absent)
+			m.say("warning: this command may undo erasures and other writes that are made while it runs: use a token with the role write, and let proxies pass /uploads (%v)", m.lease.absent)
 		})
 	}
 	return result, err

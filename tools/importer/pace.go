@@ -83,12 +83,13 @@ func (p *pace) heard(asked []lag.Write[client.Version], stage client.CopyStage) 
 	return false
 }
 
-// progressOf takes the copy for off if a node of an earlier release, or a proxy, does not know the question.
+// progressOf takes the copy for off if the token may not ask, or a proxy blocks the question.
 func progressOf(ctx context.Context, headcount *client.Client, v client.Version) client.CopyProgress {
 	progress, err := headcount.CopyProgress(ctx, client.AtLeast(v))
-	if problem, ok := errors.AsType[*client.Problem](err); ok && (problem.Status == http.StatusNotFound || problem.Status == http.StatusForbidden) {
+	switch {
+	case hasStatus(err, http.StatusNotFound, http.StatusForbidden):
 		return client.CopyProgress{Stage: client.CopyOff}
-	} else if err != nil {
+	case err != nil:
 		return client.CopyProgress{Stage: client.CopyUnavailable}
 	}
 	return progress
@@ -132,7 +133,7 @@ func (m *importer) awaitCopy(ctx context.Context, asking *client.Client) error {
 			m.say("PostgreSQL has all imported records (waited %s)", time.Since(began).Round(time.Millisecond))
 			return nil
 		case client.CopyOff:
-			return errors.New("all records are imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and whose nodes are all upgraded")
+			return errors.New("all records are imported, but --wait-for-copy needs a cluster that copies to PostgreSQL, and a token and a proxy that allow GET /copy")
 		case client.CopyChanging:
 			m.waits(errors.New("PostgreSQL is still emptying or replacing a large segment, of this import or of an earlier change"), 0)
 		default:

@@ -101,7 +101,7 @@ func (e *eraser) tellErased(took time.Duration) {
 		e.say("warning: %d of them had no membership, such as %q: unless they were erased or had expired before, check the spelling and the case", r.WithoutMemberships, e.absent)
 	}
 	if r.Uncounted > 0 {
-		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure, or not all nodes are upgraded", r.Uncounted)
+		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure", r.Uncounted)
 	}
 	if r.Uncounted > 0 && r.Excluded == 0 && e.suppress != client.Forever {
 		e.say("warning: it is not known whether opt-outs have ended for those users: to keep such users from being added again, run the command again with --suppress %s", record.NeverText)

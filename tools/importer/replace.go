@@ -25,7 +25,6 @@ const adviceEmpty = "if you mean to remove all members of a segment, run headcou
 // as it meets it. Then it takes one segment after the other, so the cluster needs memory only for the largest.
 func (m *importer) replace(ctx context.Context) error {
 	began := time.Now()
-	m.nextDraft = draft.First()
 	lists := newLists()
 	defer lists.spool.Close()
 	err := m.readAll(ctx, "reading", func(f *source.Found) error {
@@ -83,7 +82,8 @@ func (m *importer) warnOfSkipped(lists *lists) {
 	}
 }
 
-// checkLists says why the lists should not replace their segments.
+// checkLists says why the lists should not replace their segments. It also asks the cluster whether the token may replace
+// them, and whether all expiries are within write.lifetime_max. No question leaves anything behind.
 func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string) error {
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
@@ -99,19 +99,13 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 			return interrupted(ctx, err)
 		}
 	}
-	if len(titles) == 1 {
-		return m.tryReplacing(ctx, titles[0]) // its draft shows what else the cluster refuses
-	}
-	return m.tryLimits(ctx, titles, lists.latest)
-}
-
-// tryLimits asks the cluster what only it knows: whether the token covers all titles and may replace them, and whether
-// all expiries are within write.lifetime_max. No question leaves anything behind.
-func (m *importer) tryLimits(ctx context.Context, titles []string, latest source.Found) error {
-	if err := m.tryReplacing(ctx, titles[0]); err != nil || latest.Expiry == 0 {
+	if err := m.tryReplacing(ctx, titles[0]); err != nil {
 		return err
 	}
-	return m.tryExpiry(ctx, latest)
+	if len(titles) == 1 || lists.latest.Expiry == 0 { // a single segment is not replaced either if one of its expiries is refused
+		return nil
+	}
+	return m.tryExpiry(ctx, lists.latest)
 }
 
 // replaceAll replaces the segments in order. Its error says which were replaced.

@@ -30,7 +30,7 @@ type importState struct {
 	Refused int64  `json:"refused"` // of them
 
 	Began  time.Time `json:"began,omitzero"`   // of the first run; zero in a file of 0.5.0 or earlier
-	Upload string    `json:"upload,omitempty"` // its ID, if the cluster has one
+	Upload string    `json:"upload,omitempty"` // its ID, if the import has one
 }
 
 // resume reads the state file, if the import has one.

@@ -8,7 +8,6 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
-	"headcount/internal/draft"
 	"headcount/tools/source"
 )
 
@@ -44,10 +43,10 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 		}
 	}
 	return m.run(ctx, func(ctx context.Context) error {
-		m.nextDraft = draft.First()
 		err := m.sync(ctx, saved.Expression, e.Excluded(), title)
 		if errors.As(err, new(unlisted)) && len(e.Excluded()) > 0 && ctx.Err() == nil {
-			return fmt.Errorf("%w; nobody was added to %q, %s", err, title, m.takeOutExcluded(ctx, e, title))
+			removed, failure := m.takeOutExcluded(ctx, e, title)
+			return unlistedError(err, title, removed, failure)
 		}
 		if err != nil && !errors.Is(err, client.ErrUnknown) {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)

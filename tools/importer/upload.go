@@ -72,8 +72,8 @@ func withNeed(err error, records uint64) error {
 // tryExpiry asks whether the cluster takes a record's expiry. It sends the record for a segment that is no target of the
 // upload, which a node refuses only after it has checked the rest.
 func (m *importer) tryExpiry(ctx context.Context, latest source.Found) error {
-	m.draft = m.unusedDraft(latest.Segment)
-	defer func() { m.draft = "" }()
+	m.standIn = unusedTitle(latest.Segment)
+	defer func() { m.standIn = "" }()
 	err := m.fillDraft(ctx, ctx, func(take func(*source.Found) error) error { return take(&latest) })
 	if hasStatus(err, http.StatusConflict) {
 		return nil

@@ -9,7 +9,7 @@ import (
 	"headcount/internal/wait"
 )
 
-// post writes entries, to the draft if there is one. Its result has all rejections. Several goroutines may call it.
+// post writes entries. Its result has all rejections. Several goroutines may call it.
 func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
 	for !m.o.FullSpeed && m.pace.isAhead() && ctx.Err() == nil {
 		m.waits(errAhead, 0)
@@ -17,7 +17,8 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	}
 	result, err := m.writeAll(ctx, func(yield func(client.Change) bool) {
 		for _, e := range entries {
-			if e.Segment = cmp.Or(m.draft, e.Segment); !yield(e.Change) {
+			e.Segment = cmp.Or(m.standIn, e.Segment)
+			if !yield(e.Change) {
 				return
 			}
 		}
