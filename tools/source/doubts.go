@@ -102,11 +102,24 @@ var (
 	namesVague    = regexp.MustCompile(`^(state|action|type)$`)
 )
 
-// classNo is the class of the records that are not meant, whatever the other records say.
-const classNo = "no"
+// class is a group of values that mean the same in their column.
+type class struct {
+	meaning meaning
+	word    string // in lower case, if the meaning is unknown
+}
+
+type meaning int
+
+const (
+	meaningUnknown meaning = iota // so each word is a class of its own
+	notMeant                      // the record is not to be carried out, whatever the other records say
+	goesAhead
+	holdsBack // unlike notMeant, it raises a doubt only beside other classes
+	hasLeft
+)
 
 // classifier returns how the values of a column divide the records, or nil if its name does not suggest that it does.
-func classifier(column string) func(value string) string {
+func classifier(column string) func(value string) class {
 	name := plainName(column)
 	switch saysNo := wayByName(column); {
 	case namesVerdict.MatchString(name):
@@ -114,39 +127,57 @@ func classifier(column string) func(value string) string {
 	case namesApproval.MatchString(name), namesChoice.MatchString(name) && !strings.Contains(name, "keep"), namesDeleted.MatchString(name):
 		return approvalClass
 	case namesChoice.MatchString(name):
-		return strings.ToLower
+		return wordClass
 	case namesVague.MatchString(name):
 		return vagueClass
 	case saysNo != nil:
-		return func(value string) string { return fmt.Sprint(saysNo(value)) }
+		return func(value string) class {
+			if saysNo(value) {
+				return class{meaning: hasLeft}
+			}
+			return class{meaning: goesAhead}
+		}
 	}
 	return nil
 }
 
+func wordClass(value string) class {
+	if isOneOf(value, "no") {
+		return class{meaning: notMeant}
+	}
+	return class{word: strings.ToLower(value)}
+}
+
 // statusClass is the same for all statuses of somebody who has left.
-func statusClass(value string) string {
+func statusClass(value string) class {
 	switch {
 	case isDeclined(value):
-		return classNo
-	case isRefusal(value):
-		return "left"
+		return class{meaning: notMeant}
+	case isRefusal(value), isOneOf(value, "left"):
+		return class{meaning: hasLeft}
 	}
-	return strings.ToLower(value)
+	return wordClass(value)
 }
 
 // approvalClass is the same for true, for times and for references.
-func approvalClass(value string) string {
-	if isFalse(value) || isDeclined(value) {
-		return classNo
+func approvalClass(value string) class {
+	switch {
+	case isFalse(value), isDeclined(value):
+		return class{meaning: notMeant}
+	case isOneOf(value, "", "pending", "cancelled", "canceled"):
+		return class{meaning: holdsBack}
 	}
-	return fmt.Sprint(value != "" && !isOneOf(value, "pending", "cancelled", "canceled"))
+	return class{meaning: goesAhead}
 }
 
-func vagueClass(value string) string {
-	if isDeclined(value) {
-		return classNo
+func vagueClass(value string) class {
+	switch {
+	case isDeclined(value):
+		return class{meaning: notMeant}
+	case isOneOf(value, "pending", "cancelled", "canceled", "keep", "export", "access"):
+		return class{meaning: holdsBack}
 	}
-	return fmt.Sprint(isOneOf(value, "pending", "cancelled", "canceled", "keep", "export", "access"))
+	return class{meaning: goesAhead}
 }
 
 // isDeclined reports whether a value is the status of a request that is not to be carried out.
@@ -159,7 +190,10 @@ func isOneOf(value string, words ...string) bool {
 }
 
 // firstValue is the first value that a column of statuses has had.
-type firstValue struct{ text, class string }
+type firstValue struct {
+	text  string
+	class class
+}
 
 // doubtStatus doubts a record whose status says that it is not meant. Unless something else chooses the records, it also doubts
 // one whose status differs from the first of its column, in any file.
@@ -170,7 +204,7 @@ func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
 		return
 	}
 	switch class := c.classOf(value); {
-	case isDeclined(value), class == classNo && (f.IDsOnly || f.Remove) && !isChosen:
+	case isDeclined(value), class.meaning == notMeant && (f.IDsOnly || f.Remove) && !isChosen:
 		f.doubtRecord(r, warnStatuses, "the column %.100q says %.40q, and the record is read all the same", c.name, value)
 	case isChosen:
 	case seen && class != first.class:
@@ -179,7 +213,8 @@ func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
 		if f.Notes.statuses == nil {
 			f.Notes.statuses = map[string]firstValue{}
 		}
-		f.Notes.statuses[c.name] = firstValue{strings.Clone(value), strings.Clone(class)}
+		class.word = strings.Clone(class.word)
+		f.Notes.statuses[c.name] = firstValue{strings.Clone(value), class}
 	}
 }
 

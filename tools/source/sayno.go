@@ -21,8 +21,8 @@ var (
 
 // traits are what the name of a column suggests.
 type traits struct {
-	saysNo      func(value string) bool   // nil: the name does not suggest how a value would
-	classOf     func(value string) string // see [classifier]
+	saysNo      func(value string) bool  // nil: the name does not suggest how a value would
+	classOf     func(value string) class // see [classifier]
 	mayNameUser bool
 }
 

@@ -37,10 +37,10 @@ type sieveColumn struct {
 	anyOf, noneOf []string // of the conditions
 	isSegment     bool
 	exact         bool
-	saysNo        func(value string) bool   // nil: it is not watched
-	classOf       func(value string) string // see [classifier]; nil: it has no statuses
-	mayBeUser     bool                      // if it holds an address, since the ID is bare
-	looked        int                       // at so many values
+	saysNo        func(value string) bool  // nil: it is not watched
+	classOf       func(value string) class // see [classifier]; nil: it has no statuses
+	mayBeUser     bool                     // if it holds an address, since the ID is bare
+	looked        int                      // at so many values
 }
 
 // isWatched reports whether the column's values may cause a warning or a doubt.
