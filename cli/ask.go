@@ -14,6 +14,7 @@ import (
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
 	"headcount/tools/dial"
+	"headcount/tools/display"
 	"headcount/tools/resize"
 )
 
@@ -160,6 +161,10 @@ func splitCommand() (c *cobra.Command) {
 					return nil, wrongUsage("TOTAL is %q: write how many shards the cluster is to have", args[0])
 				}
 			}
-			return resize.Split(ctx, headcount, total, c.ErrOrStderr())
+			shards, err := resize.Split(ctx, headcount, total, c.ErrOrStderr())
+			if err != nil {
+				return "", err
+			}
+			return display.Counted(shards, "shard"), nil
 		})
 }

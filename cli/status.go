@@ -12,6 +12,7 @@ import (
 	"headcount/client"
 	"headcount/internal/finding"
 	"headcount/tools/dial"
+	"headcount/tools/status"
 )
 
 // checkResult is an exit status of status --check, by the convention of monitoring plugins. As an error, it has been
@@ -61,17 +62,20 @@ func statusCommand() *cobra.Command {
 	c := &cobra.Command{
 		Use: "status", Short: "print what needs attention, and the state of the nodes, the shards and PostgreSQL",
 		RunE: func(c *cobra.Command, _ []string) error {
-			switch {
-			case check:
-				findings, err := as.Check(c.Context(), url, asJSON, c.OutOrStdout())
-				if err != nil {
-					return err
-				}
-				return judge(findings)
-			case asJSON:
-				return as.StatusJSON(c.Context(), url, c.OutOrStdout())
+			headcount, err := as.Dial(url, client.Options{})
+			if err != nil {
+				return err
 			}
-			return as.Status(c.Context(), url, c.OutOrStdout())
+			defer headcount.Close()
+			reply, err := status.Write(c.Context(), headcount, asJSON, c.OutOrStdout())
+			if err != nil || !check {
+				return err
+			}
+			findings, err := status.Findings(reply)
+			if err != nil {
+				return err
+			}
+			return judge(findings)
 		},
 	}
 	c.Long = c.Short + "\n\n" + statusHelp

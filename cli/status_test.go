@@ -31,7 +31,6 @@ func TestCheckSetsTheExitStatus(t *testing.T) {
 		{with("warning", "info"), 1, "Needs attention: some-warning\n"},
 		{with("unheard-of"), 1, "Needs attention: some-unheard-of\n"},
 		{with("warning", "critical", "info"), 2, "Needs attention: some-warning, some-critical\n"},
-		{client.ClusterStatus{Cluster: client.ClusterSettings{Incarnation: "5f0c"}}, 3, "a release that reports no findings"},
 		{client.ClusterStatus{Findings: []client.Finding{}}, 3, "in no cluster yet"},
 	} {
 		server.SetCluster(c.status)

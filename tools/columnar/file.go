@@ -4,6 +4,10 @@
 // panics on some damaged files, so this package walks the pages itself: it checks each size against the footer and a
 // bound before anything is allocated, and turns a panic into an error. Memory holds the footer, and one page and one
 // dictionary of each column that is read.
+//
+// Neither library is safe for the pages. parquet-go 0.34 returns wrong numbers, without an error, for the 32-bit deltas that
+// DuckDB writes, and its decoder cannot be replaced. arrow-go 18.9 refuses those files, accepts pages with wrong checksums,
+// and lacks the older LZ4. The pages can be left to parquet-go once it decodes such deltas as [values.decode] does.
 package columnar
 
 import (

@@ -2,17 +2,14 @@
 package dial
 
 import (
-	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"strings"
 
 	"headcount/client"
 	"headcount/internal/secure"
-	"headcount/tools/status"
 )
 
 // RetriesMax is how often a command repeats a request, so that it outlasts an election.
@@ -63,36 +60,4 @@ func (as Credentials) Dial(urls string, options client.Options) (c *client.Clien
 		return nil, fmt.Errorf("--url: %w", err)
 	}
 	return c, nil
-}
-
-// Status writes what the first node that answers reports: findings, nodes, shards, the schedule of the
-// ticks, and PostgreSQL.
-func (as Credentials) Status(ctx context.Context, url string, out io.Writer) error {
-	_, err := as.show(ctx, url, false, out)
-	return err
-}
-
-// StatusJSON writes the reply to GET /cluster.
-func (as Credentials) StatusJSON(ctx context.Context, url string, out io.Writer) error {
-	_, err := as.show(ctx, url, true, out)
-	return err
-}
-
-// Check writes what [Credentials.Status] or [Credentials.StatusJSON] does, and returns the findings of the same reply.
-// It fails if the node cannot tell whether anything is wrong.
-func (as Credentials) Check(ctx context.Context, url string, asJSON bool, out io.Writer) ([]client.Finding, error) {
-	reply, err := as.show(ctx, url, asJSON, out)
-	if err != nil {
-		return nil, err
-	}
-	return status.Findings(reply)
-}
-
-func (as Credentials) show(ctx context.Context, url string, asJSON bool, out io.Writer) (client.ClusterStatus, error) {
-	headcount, err := as.Dial(url, client.Options{})
-	if err != nil {
-		return client.ClusterStatus{}, err
-	}
-	defer headcount.Close()
-	return status.Write(ctx, headcount, asJSON, out)
 }

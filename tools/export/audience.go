@@ -184,8 +184,10 @@ func requireWholeSegments(ctx context.Context, tx pgx.Tx, titles []string, out i
 
 // mayConcern reports whether a finding names one of the segments, or does not name all that it is about.
 func mayConcern(f client.Finding, titles []string) bool {
-	named, more := f.Segments, f.MoreSegments
-	return more || len(named) == 0 || slices.ContainsFunc(titles, func(title string) bool { return slices.Contains(named, title) })
+	if f.MoreSegments || len(f.Segments) == 0 {
+		return true
+	}
+	return slices.ContainsFunc(titles, func(title string) bool { return slices.Contains(f.Segments, title) })
 }
 
 // adviceOn completes an error of a request that the cluster did not get, or did not allow.

@@ -16,12 +16,7 @@ func TestWhichFindingsConcernAnExport(t *testing.T) {
 		{client.Finding{Segments: []string{"a", "b"}, Message: misleading}, false},
 		{client.Finding{Segments: []string{"a", "b"}, MoreSegments: true}, true},
 		{client.Finding{MoreSegments: true, Message: `["a"]`}, true},
-
-		// Those of older nodes.
-		{client.Finding{Message: `in the segments ["a" "optout"], so`}, true},
-		{client.Finding{Message: `in the segments ["a" "b"], so`}, false},
-		{client.Finding{Message: `in the segments ["a" "b"] and more, so`}, true},
-		{client.Finding{Message: `in any of the segments, so`}, true},
+		{client.Finding{Message: `in the segments ["a" "b"], so`}, true},
 	} {
 		if got := mayConcern(c.finding, []string{"optout"}); got != c.want {
 			t.Errorf("%+v: %v", c.finding, got)

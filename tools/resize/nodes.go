@@ -75,7 +75,7 @@ func watchJoin(ctx context.Context, headcount *client.Client, id string, progres
 		fmt.Fprintf(progress, "%s has joined, but it is not known which shards it holds, see headcount status: %v\n", id, err)
 		return nil
 	}
-	isOnIt := func(s client.ShardStatus) bool { return s.Voters == nil || slices.Contains(s.Voters, id) } // nil: it is on all
+	isOnIt := func(s client.ShardStatus) bool { return s.Voters == nil || slices.Contains(s.Voters, id) } // nil: nodes of 0.7.0 have it on all
 	if !slices.ContainsFunc(status.Shards, isOnIt) {
 		fmt.Fprintf(progress, "%s has joined, but holds no shard\n", id)
 	}

@@ -11,28 +11,27 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
-	"headcount/tools/display"
 	"headcount/tools/status"
 )
 
 // Split splits shards until there are total, or one more than now if total is 0. It reports the progress, and returns the final
-// number of shards as a text.
-func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (string, error) {
+// number of shards.
+func Split(ctx context.Context, headcount *client.Client, total int, progress io.Writer) (int, error) {
 	cluster, err := headcount.Cluster(ctx)
 	if err != nil {
-		return "", err
+		return 0, err
 	}
 	total = cmp.Or(total, len(cluster.Shards)+1)
 	if err := headcount.Split(ctx, total); err != nil {
-		return "", err
+		return 0, err
 	}
 	for told := ""; ; time.Sleep(changeLookEvery) {
 		if cluster, err = headcount.Cluster(ctx); err != nil {
-			return "", fmt.Errorf("the command has stopped waiting, but the splits go on, see headcount status: %w", err)
+			return 0, fmt.Errorf("the command has stopped waiting, but the splits go on, see headcount status: %w", err)
 		}
 		done := slices.DeleteFunc(cluster.Shards, func(s client.ShardStatus) bool { return s.New })
 		if len(done) >= total {
-			return display.Counted(len(done), "shard"), nil
+			return len(done), nil
 		}
 		count := fmt.Sprintf("%d of %d shards", len(done), total)
 		line := strings.Join(slices.Concat([]string{count}, status.Changes(done), obstacles(cluster)), "; ")
@@ -45,9 +44,6 @@ func Split(ctx context.Context, headcount *client.Client, total int, progress io
 
 // obstacles returns the reasons why splits are held back.
 func obstacles(cluster client.ClusterStatus) (reasons []string) {
-	if cluster.Findings == nil { // the node is too old to tell these reasons from other problems of placement
-		return cluster.Placement
-	}
 	for _, f := range cluster.Findings {
 		if f.Code == string(finding.SplitBlocked) {
 			reasons = append(reasons, f.Message+": "+f.Advice)

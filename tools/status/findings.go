@@ -12,11 +12,8 @@ import (
 
 // Findings returns the findings of a status. It fails if the node that answered cannot tell whether anything is wrong.
 func Findings(status client.ClusterStatus) ([]client.Finding, error) {
-	switch {
-	case status.Cluster.Incarnation == "":
+	if status.Cluster.Incarnation == "" {
 		return nil, fmt.Errorf("node %s is in no cluster yet, so it cannot tell what is wrong: see its /readyz", status.AnsweredBy)
-	case status.Findings == nil:
-		return nil, fmt.Errorf("node %s runs a release that reports no findings: upgrade it, or ask another node", status.AnsweredBy)
 	}
 	return status.Findings, nil
 }

@@ -59,13 +59,6 @@ cluster c `
 		t.Errorf("got:\n%s\nwant at its beginning:\n%s", page, want)
 	}
 	wantEachOnce(t, page, messages)
-
-	sick.Findings = nil // as an older node answers
-	server.SetCluster(sick)
-	page = show(t, server)
-	if wantEachOnce(t, page, messages); strings.Contains(page, "attention") {
-		t.Errorf("there is a verdict without findings:\n%s", page)
-	}
 }
 
 func wantEachOnce(t *testing.T, page string, messages []string) {

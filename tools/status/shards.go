@@ -39,7 +39,7 @@ func deadHolders(s client.ShardStatus, nodes []client.NodeStatus) (dead []string
 		holders = append(holders, r.Node)
 	}
 	for _, n := range nodes {
-		if !n.Alive && (len(s.Voters) == 0 || slices.Contains(holders, n.ID)) { // without a placement, all hold it
+		if !n.Alive && (len(s.Voters) == 0 || slices.Contains(holders, n.ID)) { // nodes of 0.7.0 may have no placement, and then all hold it
 			dead = append(dead, n.ID)
 		}
 	}

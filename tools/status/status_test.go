@@ -2,25 +2,35 @@ package status_test
 
 import (
 	"bytes"
+	"context"
+	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"headcount/client"
 	"headcount/client/clienttest"
-	"headcount/tools/dial"
+	"headcount/tools/status"
 )
 
 func show(t *testing.T, server *clienttest.Server) string {
 	t.Helper()
+	headcount, err := client.New(client.Options{}, server.URL)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
 	var out bytes.Buffer
-	if err := (dial.Credentials{}).Status(t.Context(), server.URL, &out); err != nil {
+	if _, err := status.Write(t.Context(), headcount, false, &out); err != nil {
 		t.Fatal(err)
 	}
 	return out.String()
 }
 
 func TestStatusIsAPageOfTables(t *testing.T) {
-	const want = `cluster headcount (incarnation 5f0c): 2 shards; expiries are rounded up to 1m0s; n1 leads the cluster group; answered by n1
+	const want = `Nothing needs attention.
+
+cluster headcount (incarnation 5f0c): 2 shards; expiries are rounded up to 1m0s; n1 leads the cluster group; answered by n1
 
 NODE  STATE    ALIVE  RELEASE  VERSION  HTTP            PEER            GOSSIP          CLOCK
 n1    member   yes    v1.2.0   2        127.0.0.1:8000  127.0.0.1:8010  127.0.0.1:8020  +0 ms
@@ -52,11 +62,10 @@ func TestStatusShowsWhatIsWrong(t *testing.T) {
 			{Node: "n2", Role: "follower", Index: 5, Digest: "bb"},
 		}}},
 		Postgres: client.PostgresStatus{Configured: true},
-		Warnings: []string{"the clock of n1 is an hour ahead"},
 	}
 	server.SetCluster(sick)
 	page := show(t, server)
-	for _, sign := range []string{"1 shard; ", "NOBODY leads the cluster group", "1 row, 0 bytes", "DIFFER", "postgres: does NOT receive writes", "shard 0 waits: it has no leader", "never", "warning: the clock of n1"} {
+	for _, sign := range []string{"1 shard; ", "NOBODY leads the cluster group", "1 row, 0 bytes", "DIFFER", "postgres: does NOT receive writes", "shard 0 waits: it has no leader", "never"} {
 		if !strings.Contains(page, sign) {
 			t.Errorf("%q is missing in:\n%s", sign, page)
 		}
@@ -105,5 +114,23 @@ func TestStatusSaysWhenTheCopyWillHaveCaughtUp(t *testing.T) {
 				t.Errorf("%q is missing in:\n%s", sign, page)
 			}
 		}
+	}
+}
+
+func TestStatusEndsInTime(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // accepts in the kernel, and that is all
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	headcount, err := client.New(client.Options{}, "http://"+silent.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer headcount.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := status.Write(ctx, headcount, false, &bytes.Buffer{}); err == nil {
+		t.Error("a node that says nothing has a status")
 	}
 }

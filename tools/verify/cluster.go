@@ -29,7 +29,7 @@ func (v *verifier) cluster(ctx context.Context, isCopy bool) (_ compare.Cluster,
 	switch status := statusOf(err); {
 	case v.o.CountsOnly:
 	case status == http.StatusForbidden || status == http.StatusNotFound || status == http.StatusConflict:
-		fmt.Fprintln(v.o.Out, "note: only segments that get no writes for a moment can be compared, because the token lacks the role operate, or the cluster has no copy in PostgreSQL or is not fully upgraded")
+		fmt.Fprintln(v.o.Out, "note: only segments that get no writes for a moment can be compared, because the token lacks the role operate, or the cluster has no copy in PostgreSQL")
 	case err != nil:
 		return nil, 0, err
 	case !isCopy:

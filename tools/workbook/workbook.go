@@ -10,8 +10,9 @@
 //	a boolean                               TRUE or FALSE
 //	an error, a formula never calculated    #N/A
 //
-// It reads the XML itself. Excelize keeps a large sheet either in memory or in named temporary files, ends a damaged
-// sheet without an error, and does not tell the types and styles of the cells that it streams.
+// It reads the XML itself, because Excelize 2.11 ends a sheet that is cut off without an error: with --replace, such a file
+// would remove a part of a segment. While it streams, Excelize also gives a date as ambiguous text or as a bare number, and
+// with the styles of the cells it takes about ten times the memory.
 package workbook
 
 import (
