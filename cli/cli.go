@@ -181,7 +181,7 @@ func versionCommand() *cobra.Command {
 
 // releaseNumber is the release that this source is, or with -dev the one that it leads to. scripts/version.sh
 // reads this line. The commit after a release raises it, because a number without -dev names one commit.
-const releaseNumber = "0.7.0-dev"
+const releaseNumber = "0.8.0-dev"
 
 // release replaces the whole version if -ldflags=-X sets it, as builds without the repository's history may.
 var release string
