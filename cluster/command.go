@@ -24,15 +24,12 @@ type Command struct {
 	RemoveNode  string    `json:"removeNode,omitempty"`
 	Settings    *Settings `json:"settings,omitempty"` // of cluster.yml
 
-	// Older programs refuse the following commands.
 	BeginReplacement *Replacement    `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64          `json:"endReplacement,omitempty"`   // by number: all shards have it
 	Set              *Setting        `json:"set,omitempty"`
 	Resynced         *Resync         `json:"resynced,omitempty"`
 	Finding          *finding.Change `json:"finding,omitempty"`
-	RoundExpiries    bool            `json:"roundExpiries,omitempty"` // see [State.RoundsExpiries]
-	StoreLeaves      bool            `json:"storeLeaves,omitempty"`   // see [State.StoresLeaves]
-	Upgraded         int             `json:"upgraded,omitempty"`      // see [State.Version]
+	Upgraded         int             `json:"upgraded,omitempty"` // see [State.Version]
 	Save             *Save           `json:"save,omitempty"`
 	Watch            *Watch          `json:"watch,omitempty"`
 	Copy             *CopyChange     `json:"copy,omitempty"`
@@ -43,15 +40,19 @@ type Command struct {
 	// The following commands need a placement.
 	Move       *Move    `json:"move,omitempty"`
 	Settled    *Settled `json:"settled,omitempty"`
-	Split      *Split   `json:"split,omitempty"`
-	Prepare    *Split   `json:"prepare,omitempty"` // Split in two steps, which older programs refuse
+	Split      *Split   `json:"split,omitempty"`   // asks for Prepare; only in old logs does it split at once
+	Prepare    *Split   `json:"prepare,omitempty"` // the two steps of a split
 	Prepared   *Split   `json:"prepared,omitempty"`
 	ShardsMin  int      `json:"shardsMin,omitempty"`
 	MarkSilent string   `json:"markSilent,omitempty"`
 	MarkHeard  string   `json:"markHeard,omitempty"`
+
+	// Only the logs of earlier releases have the following commands.
+	RoundExpiries bool `json:"roundExpiries,omitempty"`
+	StoreLeaves   bool `json:"storeLeaves,omitempty"`
 }
 
-// NextRevision returns a command whose only effect is a new revision. Every program that knows placement accepts it.
+// NextRevision returns a command whose only effect is a new revision.
 func NextRevision() Command { return Command{ShardsMin: 1} }
 
 // Begin creates the cluster.
@@ -59,14 +60,14 @@ type Begin struct {
 	Birth    Birth      `json:"birth"`
 	Settings Settings   `json:"settings"`
 	Nodes    []Node     `json:"nodes"`
-	Voters   [][]string `json:"voters,omitempty"` // by shard, see [FirstVoters]; nil without Settings.Replicas
+	Voters   [][]string `json:"voters,omitempty"` // by shard, see [FirstVoters]; nil from release 0.1.0
 
 	KeepsFindings bool `json:"keepsFindings,omitempty"` // see [State.KeepsFindings]
 	StoresLeaves  bool `json:"storesLeaves,omitempty"`  // see [State.StoresLeaves]
 	Version       int  `json:"version,omitempty"`       // see [State.Version]
 
 	// Restored is the document of a backup whose shards the founders have. It takes the place of all fields but Birth and
-	// Nodes. From version 19 on.
+	// Nodes.
 	Restored *State `json:"restored,omitempty"`
 }
 

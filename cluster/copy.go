@@ -6,8 +6,7 @@ import (
 	"headcount/internal/finding"
 )
 
-// Copy is what the cluster remembers of its copy in PostgreSQL, because the database may forget it. It is zero before
-// version 12.
+// Copy is what the cluster remembers of its copy in PostgreSQL, because the database may forget it.
 type Copy struct {
 	// Claimed is when the database was first seen with the cluster's cursors, in Unix seconds. From then on, the cluster does
 	// not touch a database that lacks these cursors.
@@ -24,7 +23,7 @@ type Copy struct {
 	FeedAhead int64 `json:"feedAhead,omitempty"`
 
 	Incomplete Incomplete `json:"incomplete,omitzero"`
-	// Recent are the last replacements that have ended, from release 0.6.0 on: see [State.SettleReplacements].
+	// Recent are the last replacements that have ended: see [State.SettleReplacements].
 	Recent []Replacement `json:"recent,omitempty"`
 }
 
@@ -36,9 +35,9 @@ type Check struct {
 	Differing []string `json:"differing,omitempty"` // titles
 	More      bool     `json:"more,omitempty"`      // other segments differ too
 
-	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing; from release 0.6.0 on
+	NoticedAt int64 `json:"noticedAt,omitempty"` // when a member list last added to Differing
 
-	// How many rows the check has read, and how many of them had expired; from version 20 on.
+	// How many rows the check has read, and how many of them had expired.
 	Rows        int64 `json:"rows,omitempty"`
 	ExpiredRows int64 `json:"expiredRows,omitempty"`
 }
@@ -56,9 +55,8 @@ type CopyChange struct {
 	Noticed   *Check `json:"noticed,omitempty"` // by a member list: only At and Differing
 	FeedAhead int64  `json:"feedAhead,omitempty"`
 
-	BesideRows bool `json:"besideRows,omitempty"` // goes with Claim: see [State.IsBesideOtherRows]; from version 20 on
+	BesideRows bool `json:"besideRows,omitempty"` // goes with Claim: see [State.IsBesideOtherRows]
 
-	// From release 0.6.0 on.
 	Emptied    string      `json:"emptied,omitempty"`    // a title, which is no longer incomplete
 	Incomplete *Incomplete `json:"incomplete,omitempty"` // further incomplete segments
 	Revision   uint64      `json:"revision,omitempty"`   // goes with Incomplete, which is ignored at any other revision

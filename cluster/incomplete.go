@@ -2,8 +2,8 @@ package cluster
 
 import "slices"
 
-// Incomplete names the segments that a recovery has left with half of an emptying or a replacement. It is zero before
-// release 0.6.0. The title "" stands for any segment.
+// Incomplete names the segments that a recovery has left with half of an emptying or a replacement.
+// The title "" stands for any segment.
 type Incomplete struct {
 	Copied []string `json:"copied,omitempty"` // in PostgreSQL
 	Held   []string `json:"held,omitempty"`   // in memory, which a resync repairs

@@ -61,7 +61,8 @@ func (s Shard) StaysOn(id string) bool {
 	return slices.Contains(s.Voters, id) && !slices.Contains(s.Arriving, id)
 }
 
-// IsPlaced reports whether the document has a placement. Once it has a placement, it always has one.
+// IsPlaced reports whether the document has a placement. Only a cluster that release 0.1.0 has created lacks one, and
+// gets it before a node opens its shards.
 func (s *State) IsPlaced() bool { return s.Shards != nil }
 
 // ShardCount returns how many shards there are, once the cluster is created.
@@ -132,6 +133,12 @@ func (s *State) CanSplit(shard int) bool {
 	_, splitting := s.Splitting()
 	return !splitting && s.Preparing == nil && shard >= 0 && shard < len(s.Shards) && len(s.Shards) < ShardsMax &&
 		!s.Shards[shard].New && !s.Shards[shard].IsMoving()
+}
+
+// UnplacedReplicas returns the cluster.replicas under which a cluster without a placement keeps every replica. It is no less
+// than the default, so that a smaller cluster still gains replicas when nodes join.
+func (s *State) UnplacedReplicas(byDefault int) int {
+	return max(len(s.Nodes)-len(s.nodesThatAre(Leaving)), byDefault)
 }
 
 // adoptPlacement writes down where the shards of a cluster without a placement are.

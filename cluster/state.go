@@ -16,48 +16,34 @@ type State struct {
 	Settings Settings        `json:"settings"`
 	Nodes    map[string]Node `json:"nodes"`
 
-	// Replacement is the replacement that not all shards have applied yet, or nil. Older programs refuse a document that has
-	// it.
+	// Replacement is the replacement that not all shards have applied yet, or nil.
 	Replacement *Replacement `json:"replacement,omitempty"`
 	// Replaced has the keys of the last replacements that have begun, the oldest first.
 	Replaced []string `json:"replaced,omitempty"`
-	// FromFile is what cluster.yml said last, once Settings may differ from that. Older programs refuse it too.
+	// FromFile is what cluster.yml said last, once Settings may differ from that.
 	FromFile *Settings `json:"fromFile,omitempty"`
 
-	// Shards is the placement. It is nil until Settings.Replicas is set: every node holds every shard then, and
-	// older programs may take part. Read it by [State.Shard].
+	// Shards is the placement. It is nil unless [State.IsPlaced], so read it by [State.Shard].
 	Shards []Shard `json:"shards,omitempty"`
 	// ShardsMin is how many shards an operator has asked for.
 	ShardsMin int `json:"shardsMin,omitempty"`
 
-	// ReplicasBefore is what Settings.Replicas was before it was lowered, until an operator confirms or undoes that. From version 20 on.
+	// ReplicasBefore is what Settings.Replicas was before it was lowered, until an operator confirms or undoes that.
 	ReplicasBefore int `json:"replicasBefore,omitempty"`
 
 	// Preparing is the split for which the parent's replicas are getting ready. Shards does not have its child yet.
 	Preparing *Split `json:"preparing,omitempty"`
-	// PreparesSplits says that a split has been prepared. Older programs refuse it, and cannot read such a child.
-	PreparesSplits bool `json:"preparesSplits,omitempty"`
 
-	// Resynced is the last time that this cluster was made equal to PostgreSQL. Older programs refuse it.
+	// Resynced is the last time that this cluster was made equal to PostgreSQL.
 	Resynced *Resync `json:"resynced,omitempty"`
 	// NeedsResync says that it was restored or recovered from a cluster that copied to PostgreSQL, or created beside the
-	// rows of one, and has not been made equal to PostgreSQL since. Older programs refuse it too.
+	// rows of one, and has not been made equal to PostgreSQL since.
 	NeedsResync bool `json:"needsResync,omitempty"`
 
 	// Findings are the findings about lost or refused data, which outlast the processes that saw them.
 	Findings finding.Records `json:"findings,omitempty"`
-	// KeepsFindings says that the cluster began with programs that know Findings, or has had one. Older programs refuse it.
-	KeepsFindings bool `json:"keepsFindings,omitempty"`
-
-	// RoundsExpiries says that the logs of shards may have the puts of write.expiry_step. Release 0.4.0 sets it, and Version implies it.
-	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
-
-	// StoresLeaves says that snapshots are written in format 9, and that no node needs memory for two states. Older
-	// programs refuse it.
-	StoresLeaves bool `json:"storesLeaves,omitempty"`
-
-	// Version is the protocol version that all nodes have reached, from 10 on. Its features may be in use, so no older
-	// program joins or comes back.
+	// Version is the protocol version that all nodes have reached; 0 before release 0.4.0. Its features may be in use, so
+	// no older program joins or comes back.
 	Version int `json:"version,omitempty"`
 
 	// Audiences are the saved audiences, sorted by name. AudiencesRevision is the revision of their last change.
@@ -67,16 +53,23 @@ type State struct {
 	// Watches says, by title, since when segments have a feed of changes, in Unix seconds.
 	Watches map[string]int64 `json:"watches,omitempty"`
 
-	// Uploads are in the order in which they began; from release 0.6.0 on.
+	// Uploads are in the order in which they began.
 	Uploads []Upload `json:"uploads,omitempty"`
 
 	Copy Copy `json:"copy,omitzero"`
+
+	// Stored documents have these marks, which Version has replaced. A node of release 0.7.0 still needs StoresLeaves to
+	// write current snapshots.
+	PreparesSplits bool `json:"preparesSplits,omitempty"`
+	KeepsFindings  bool `json:"keepsFindings,omitempty"`
+	RoundsExpiries bool `json:"roundsExpiries,omitempty"`
+	StoresLeaves   bool `json:"storesLeaves,omitempty"`
 }
 
 // Resync is a run of headcount resync that has come to its end.
 type Resync struct {
 	Indexes []uint64 `json:"indexes"`         // by shard: an entry at which the cluster had all that PostgreSQL had
-	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a record of the indexes; from version 12 on
+	Noted   bool     `json:"noted,omitempty"` // PostgreSQL has a record of the indexes, unless the resync was before release 0.5.0
 }
 
 // ResyncedAt returns the log index up to which the last resync has given a shard all that PostgreSQL has, or 0 if there was no
@@ -110,7 +103,7 @@ type Birth struct {
 	// Ancestors are the clusters that this one was restored or recovered from, the latest first.
 	Ancestors []Ancestor `json:"ancestors,omitempty"`
 	// SnapshotTag, if set, names the cluster in its shards' snapshots in place of Incarnation: a restore onto several nodes
-	// writes the first snapshots before the incarnation is drawn. From version 19 on.
+	// writes the first snapshots before the incarnation is drawn.
 	SnapshotTag string `json:"snapshotTag,omitempty"`
 }
 
@@ -147,7 +140,7 @@ type Node struct {
 	State    NodeState `json:"state"`
 	Zone     string    `json:"zone,omitempty"`
 	Silent   bool      `json:"silent,omitempty"`  // it has not answered for Settings.ReplaceAfterSeconds
-	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can; from release 0.6.0 on
+	Drained  bool      `json:"drained,omitempty"` // by an operator: it leads only if no other can
 }
 
 // NodeIDs lists the nodes, sorted.

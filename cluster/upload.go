@@ -19,7 +19,7 @@ type Upload struct {
 	Renewed int64     `json:"renewed"`           // Unix seconds
 	Failure string    `json:"failure,omitempty"` // why the cluster has given it up; it stays only to tell its client
 
-	FailureCode string `json:"failureCode,omitempty"` // the code of the problem that reports Failure; from version 20 on
+	FailureCode string `json:"failureCode,omitempty"` // the code of the problem that reports Failure
 }
 
 // UploadChange begins, renews, gives up or ends an upload. A repetition changes nothing.

@@ -43,7 +43,6 @@
 //	node.go, options.go, diskfull.go       the order of start-up and shutdown
 //	lists.go, uploads.go                   whole segments
 //	membership.go, settings.go, split.go   changes to the cluster
-//	version.go                             noting that all nodes are upgraded
 //	status.go, metrics.go, report.go       what the node tells operators, and other nodes
 //	copy.go, resync.go, seat.go            PostgreSQL
 //	rebuild.go, recover.go                 a new cluster from a backup or from data directories

@@ -38,7 +38,7 @@ func (n *Node) report() peers.Report {
 	return r
 }
 
-// warningsOf returns a node's findings for the clients and nodes that know only warnings. Warnings cannot be dismissed, so
+// warningsOf returns a node's findings for the clients that read only warnings. Warnings cannot be dismissed, so
 // the findings that only a dismissal ends are left out.
 func warningsOf(found []finding.Finding) []string {
 	return finding.Texts(slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool {

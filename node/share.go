@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -67,15 +66,11 @@ type share struct {
 // spreadSuccessor returns the document of a cluster of all founders, without an incarnation and without instances.
 func spreadSuccessor(o Options, zones map[string]string, old *cluster.State) *cluster.State {
 	s := successor(o, *old, "", "")
-	s.Settings.Replicas = cmp.Or(s.Settings.Replicas, o.Settings.Replicas, o.Replicas, len(o.Founders))
 	s.Birth.Founders, s.Nodes = nil, make(map[string]cluster.Node)
 	for _, f := range o.Founders {
 		s.Nodes[f.ID] = cluster.Node{ID: f.ID, Zone: zones[f.ID]}
 	}
-	s.Shards = make([]cluster.Shard, old.ShardCount())
-	for number, shard := range old.Shards {
-		s.Shards[number].Parent = shard.Parent
-	}
+	s.Shards = shardsOf(old)
 	placeBySize(s)
 	return s
 }

@@ -6,26 +6,15 @@ import (
 )
 
 // kindCancel marks a frame that says that nobody waits for the request with its ID any more. It gets no reply.
-// An older peer refuses it as an unknown kind, under that ID, and finishes the request.
 const kindCancel Kind = 0
 
 // MakeCancelable declares kinds of request that may be stopped at any point: if the context of [Transport.Call] ends before
 // the reply comes, the context of the peer's handler ends too. Both nodes must declare the kind. Requests of other kinds pay
-// nothing for this. Cancellation uses kind 0, so neither node may have a handler for that kind.
+// nothing for this.
 func (t *Transport) MakeCancelable(kinds ...Kind) {
 	for _, kind := range kinds {
 		t.cancelable[kind].Store(true)
 	}
-}
-
-// isCancel reports whether a frame cancels a request. Kind 0 is an ordinary kind if it has a handler.
-func (t *Transport) isCancel(kind Kind) bool {
-	if kind != kindCancel {
-		return false
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.mu.handlers[kind] == nil
 }
 
 // openRequests are the cancelable requests of one connection that are being handled.

@@ -58,13 +58,3 @@ func TestAReplyThatIsTooLongFailsOnlyItsRequest(t *testing.T) {
 	}
 }
 
-func TestKindZeroReachesItsHandler(t *testing.T) {
-	b, address := startPeer(t, peerOptions{})
-	b.Handle(0, func(_ context.Context, payload []byte) ([]byte, error) { return payload, nil })
-	a, _ := startPeer(t, peerOptions{})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
-	defer cancel()
-	if reply, err := a.Call(ctx, address, 0, []byte("zero")); err != nil || string(reply) != "zero" {
-		t.Errorf("reply %q, %v", reply, err)
-	}
-}

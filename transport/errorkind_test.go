@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"headcount/internal/errcode"
-	"headcount/internal/legacy"
 )
 
 var errorKinds = []errcode.PeerKind{errcode.PeerOther, errcode.PeerUnknownRequest, errcode.PeerBusy, errcode.PeerInFlux, errcode.PeerLagging}
@@ -29,8 +28,8 @@ func TestAnErrorKeepsItsKindWhateverItSays(t *testing.T) {
 	}
 	for _, kind := range errorKinds {
 		got := ask(kindEcho, &RemoteError{Kind: kind, Text: "ganz andere Worte"})
-		if byText := legacy.PeerKind(errcode.PeerUnstated, got.Text); got.Kind != kind || byText != kind {
-			t.Errorf("kind %d arrives as %d, and at an older node as %d", kind, got.Kind, byText)
+		if got.Kind != kind {
+			t.Errorf("kind %d arrives as %d", kind, got.Kind)
 		}
 		for _, other := range []error{errors.New(got.Text), fmt.Errorf("%w", got), &RemoteError{Text: got.Text}} {
 			if again := ask(kindEcho, other); again.Kind != errcode.PeerOther {

@@ -194,8 +194,8 @@ func (d *Dir) Store(s *cluster.State) error {
 	})
 }
 
-// has reports whether s says the same as the document. The revision does not tell: an older program that has stored a
-// document, or passed it on, has dropped the fields that it does not know.
+// has reports whether s says the same as the document. The revision does not tell: an earlier release that has stored a
+// document has dropped the fields that it does not know.
 func (w *Identity) has(s *cluster.State) bool {
 	ours, _ := json.Marshal(w.Document) // it is stored so
 	theirs, _ := json.Marshal(s)

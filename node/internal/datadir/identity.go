@@ -36,7 +36,6 @@ type Identity struct {
 	// Invited are nodes that this one, which was restored or recovered, takes in once they answer.
 	Invited []string `json:"invited,omitempty"`
 
-	// Earlier versions drop what follows when they start.
 	Starts   []Stamp          `json:"starts,omitempty"`   // the last stamp of each recent start, this one included
 	CaughtUp uint64           `json:"caughtUp,omitempty"` // an epoch: see [Dir.NoteCaughtUp]
 	Seen     map[string]Stamp `json:"seen,omitempty"`     // of the other nodes, by ID

@@ -17,7 +17,7 @@ const (
 	// growthFactor bounds what a byte of the log takes of a disk's room. It may also be in the spooled outbox, in a
 	// snapshot, and in the room for the next snapshot.
 	growthFactor = 4
-	// unknownRoom is the room assumed for a node which runs an older release, or whose file system does not tell its size.
+	// unknownRoom is the room assumed for a node whose file system does not tell its size.
 	unknownRoom = math.MaxInt64
 )
 

@@ -35,7 +35,7 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 			}
 			f = f.In(number)
 			switch node := reports[leader.Replica.Node]; {
-			case lacksURL(node):
+			case !node.Copies:
 				f = f.MayFollow("", finding.PostgresUnset)
 			case finding.Has(node.Found, finding.PostgresReplaced):
 				f = f.MayFollow("", finding.PostgresReplaced)

@@ -30,7 +30,7 @@ type Hello struct {
 	// Known is the instance that its cluster has for the asking node's ID.
 	Known   string `json:"known,omitempty"`
 	Process string `json:"process,omitempty"` // see [process]
-	Version int    `json:"version,omitempty"` // 0: before 3
+	Version int    `json:"version,omitempty"` // of the protocol
 	Zone    string `json:"zone,omitempty"`
 	Running bool   `json:"running,omitempty"`
 	Other   string `json:"other,omitempty"` // where another process runs with the data of the process to be registered
@@ -40,7 +40,7 @@ type Hello struct {
 	Outbox cluster.Settings `json:"outbox,omitzero"` // the settings of the copy, if it has a PostgreSQL URL
 
 	// Share is the digest of its [datadir.Share], while it is in no cluster. Incarnation is [NotLoaded] then, so that no
-	// cluster admits it, and no older program takes it for empty.
+	// cluster admits it.
 	Share string `json:"share,omitempty"`
 }
 

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"headcount/cluster"
 	"headcount/transport"
@@ -37,7 +37,7 @@ const (
 
 // process is one run of a node.
 type process struct {
-	Process  string `json:"process,omitempty"` // its name: see newProcess. "" from nodes of version 1
+	Process  string `json:"process,omitempty"` // its name: see newProcess.
 	Running  bool   `json:"running,omitempty"` // it has registered, and takes part
 	Instance string `json:"instance"`          // of its data directory
 	Peer     string `json:"peer,omitempty"`    // where it answers
@@ -49,9 +49,9 @@ func newProcess() string { return fmt.Sprintf("%016x-%s", time.Now().UnixNano(),
 
 // yieldsTo says whether a process ends because another one with the same data answers. One that starts
 // yields to one that runs; of two that start, the later one does. Of two that run, which is rare, the one
-// that asks yields: better both end than that both take part. One of version 1 cannot be told to end.
+// that asks yields: better both end than that both take part.
 func (p process) yieldsTo(other process) bool {
-	return other.Process == "" || other.Running || !p.Running && other.Process < p.Process
+	return other.Running || !p.Running && other.Process < p.Process
 }
 
 func (p *Peers) ownProcess() *process {
@@ -108,6 +108,9 @@ func (p *Peers) introduce(ctx context.Context, to string) error {
 	if h.Other != "" {
 		return p.secondTo(h.Other)
 	}
+	if err := p.checkVersion(h.ID, h.Version); err != nil {
+		return err
+	}
 	if err := p.meet(h.ID, h.Seen); err != nil {
 		return err
 	}
@@ -116,7 +119,7 @@ func (p *Peers) introduce(ctx context.Context, to string) error {
 }
 
 // IntroduceToAll registers this process with all nodes that answer. It returns an error if another process
-// runs with this node's data.
+// runs with this node's data, or if the cluster is still run by nodes below [VersionMin].
 func (p *Peers) IntroduceToAll(ctx context.Context) error {
 	nodes := p.Document.Newest().Nodes
 	if nodes[p.Self.ID].Instance != p.Dir.Instance {
@@ -128,22 +131,27 @@ func (p *Peers) IntroduceToAll(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, introduceTimeout)
 	defer cancel()
-	var asking sync.WaitGroup
-	var second atomic.Pointer[secondProcess]
+	var asking errgroup.Group
 	for id, known := range nodes {
-		if id != p.Self.ID {
-			asking.Go(func() {
-				if refused := new(secondProcess); errors.As(p.introduce(ctx, transport.To(id, known.Peer)), &refused) {
-					second.Store(refused)
-				}
-			})
+		if id == p.Self.ID {
+			continue
 		}
+		asking.Go(func() error {
+			if err := p.introduce(ctx, transport.To(id, known.Peer)); p.forbidsStart(err) {
+				return err
+			}
+			return nil
+		})
 	}
-	asking.Wait()
-	if refused := second.Load(); refused != nil {
-		return refused
-	}
-	return nil
+	return asking.Wait()
+}
+
+// forbidsStart reports whether the outcome of an introduction must end this process before it opens its groups. An older
+// node does so only while the cluster is its own: this node's data is then left as the older release can read it.
+func (p *Peers) forbidsStart(err error) bool {
+	_, isSecond := errors.AsType[*secondProcess](err)
+	_, isOlder := errors.AsType[*olderRelease](err)
+	return isSecond || isOlder && !p.InForce(VersionMin)
 }
 
 // introduceStream registers this process with a node before a Raft stream is opened. A second process ends.

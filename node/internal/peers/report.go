@@ -22,7 +22,7 @@ type Report struct {
 	Notices
 	Node     string                 `json:"node"`
 	Instance string                 `json:"instance"`
-	Version  int                    `json:"version,omitempty"` // see [Report.Understands]
+	Version  int                    `json:"version,omitempty"` // of the protocol
 	Release  string                 `json:"release,omitempty"` // of the program
 	Process  string                 `json:"process,omitempty"` // see [process]
 	Peer     string                 `json:"peer,omitempty"`
@@ -49,16 +49,16 @@ type Report struct {
 
 	Processors cluster.Processors `json:"processors,omitzero"`
 	Vitals     *Vitals            `json:"vitals,omitempty"`
-	DiskRoom   *DiskRoom          `json:"diskRoom,omitempty"` // from version 20 on
+	DiskRoom   *DiskRoom          `json:"diskRoom,omitempty"`
 	Fitness    Fitness            `json:"fitness,omitzero"`
 
-	// Found is what this node has found wrong for long enough. Warnings says much the same to older programs.
+	// Found is what this node has found wrong for long enough.
 	Found []finding.Finding `json:"found,omitempty"`
 
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
-	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL; from version 12 on
+	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL
 
-	Place int64 `json:"place,omitempty"` // see [datadir.Dir.Place]; from version 20 on
+	Place int64 `json:"place,omitempty"` // see [datadir.Dir.Place]
 
 	Shortage pgurl.Shortage `json:"shortage,omitempty"` // of its connections to PostgreSQL
 	Tokens   string         `json:"tokens,omitempty"`   // [Notices.TokensDigest], which only other nodes are told

@@ -100,7 +100,7 @@ func (q passOf) catalog(own *saved.Catalog) (*saved.Catalog, error) {
 
 type shardPass struct {
 	Shard uint32
-	Node  string // that has scanned it; older programs do not say, and so count as one
+	Node  string // that has scanned it
 	Shape fsm.Shape
 	audience.Pass
 }

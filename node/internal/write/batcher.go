@@ -65,7 +65,7 @@ func NewBatcher(o BatcherOptions) *Batcher {
 
 // Add queues a write. If then is not nil, it is called when the batch is done, unless Add
 // returns an error. If ordered, the write is applied after those that were added to its lane before it.
-// Ordered records of [fsm.OpLoadSegment] share a batch, which a leader before release 0.6.0 (protocol version 19) refuses.
+// Ordered records of [fsm.OpLoadSegment] share a batch.
 func (q *Batcher) Add(lane Lane, r fsm.Record, then Then, ordered bool) (Ticket, error) {
 	size := recordSize(r)
 	q.mu.Lock()

@@ -15,7 +15,7 @@ import (
 
 // A batch travels to the leader as
 //
-//	shard  uvarint; the bits from 32 up have the parts of its [Portion], which nodes before version 5 refuse
+//	shard  uvarint; the bits from 32 up have the parts of its [Portion]
 //	round  uvarint, only if there are any parts
 //	batch  as in an entry, see fsm.AppendBatch
 //
@@ -27,7 +27,7 @@ const (
 	forwardOpen        = 4 // the reason: it may take effect yet
 	forwardOutboxFull  = 5 // nothing
 	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a portion
-	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound; only from release 0.6.0 (protocol version 19) on
+	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
