@@ -96,7 +96,7 @@ func FuzzRestore(f *testing.F) {
 	}
 	_, prepared := preparedChild(f)
 	f.Add(prepared)
-	for name := range keptShards(f) {
+	for _, name := range []string{"snapshot.v5", "snapshot.v6", "snapshot.v7", "snapshot.v8"} {
 		f.Add(keptSnapshot(f, name))
 	}
 	f.Add([]byte("E\xff\xff\xff\x03"))
