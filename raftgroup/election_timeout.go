@@ -1,6 +1,7 @@
 package raftgroup
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -45,17 +46,30 @@ func (g *Group) watchLeaderExit(ctx context.Context) {
 // last to ask lacks an entry that another one has.
 func (g *Group) watchLeader(ctx context.Context) {
 	timeout := g.options.HeartbeatTimeout
+	var followed raft.ServerID // the last leader that was heard in time; Raft may forget it before this loop wakes
 	for ctx.Err() == nil {
 		_, leader := g.raft.LeaderWithID()
 		rank := electionRank(g.Servers(), leader, raft.ServerID(g.options.Node))
 		if left := timeout + time.Duration(rank)*timeout/10 - g.leaderSilence(); left > 0 {
+			followed = cmp.Or(leader, followed)
 			wait.Pause(ctx, left)
 			continue
 		}
+		g.warnOfSilence(followed)
+		followed = ""
 		if g.raft.State() == raft.Follower {
 			g.checkLeader()
 		}
 		wait.Pause(ctx, timeout)
+	}
+}
+
+// warnOfSilence logs that a voter has lost its leader. A replica that has left the group hears no leader either.
+func (g *Group) warnOfSilence(leader raft.ServerID) {
+	self := raft.ServerID(g.options.Node)
+	votes := slices.ContainsFunc(g.Servers(), func(s raft.Server) bool { return s.ID == self && s.Suffrage == raft.Voter })
+	if leader != "" && leader != self && votes && g.raft.State() != raft.Leader {
+		g.logger.Warn("the leader is silent, so an election begins", "leader", leader)
 	}
 }
 

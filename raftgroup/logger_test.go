@@ -1,45 +1,39 @@
 package raftgroup
 
 import (
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/hashicorp/raft"
+	"github.com/hashicorp/go-hclog"
 
 	"headcount/internal/testenv"
 )
 
-func TestRaftsErrorsGetTheLevelOfTheirMeaning(t *testing.T) {
-	var log syncBuffer
-	logger := raftLogger(slog.New(slog.NewTextHandler(&log, nil))).Named("shard-0")
+func TestTheLevelOfASingleMessage(t *testing.T) {
 	for _, c := range []struct {
-		message string
-		err     error
-		want    string // "": nothing is logged
+		of    func(*slog.Logger) hclog.Logger
+		level hclog.Level
+		want  string
 	}{
-		{"failed to heartbeat to", errors.New("connection refused"), ""},
-		{"failed to make requestVote RPC", errors.New("EOF"), ""},
-		{"failed to install snapshot", errors.New("i/o timeout"), "WARN"},
-		{"failed to appendEntries to", fmt.Errorf("read: %w", net.ErrClosed), ""},
-		{"peer has newer term, stopping replication", nil, ""},
-		{"failed to decode incoming command", raft.ErrTransportShutdown, ""},
-		{"failed to decode incoming command", errors.New("unknown rpc type 77"), "ERROR"},
-		{"failed to get log", raft.ErrLogNotFound, ""},
-		{"failed to get log", errors.New("input/output error"), "ERROR"},
-		{"failed to persist vote", errors.New("no space left on device"), "ERROR"},
+		{raftLogger, hclog.Info, "DEBUG"},
+		{raftLogger, hclog.Warn, "DEBUG"},
+		{raftLogger, hclog.Error, "INFO"},
+		{partsLogger, hclog.Info, "DEBUG"},
+		{partsLogger, hclog.Warn, "WARN"},
+		{partsLogger, hclog.Error, "ERROR"},
 	} {
-		log.Reset()
-		logger = logger.Named("x") // or it would be a repetition
-		logger.Error(c.message, "peer", "n2", "error", c.err)
-		got := log.String()
-		if c.want == "" && got != "" || c.want != "" && (!strings.Contains(got, "level="+c.want) || !strings.Contains(got, c.message)) {
-			t.Errorf("%s: %v is logged as %q, want level %q", c.message, c.err, got, c.want)
+		var log syncBuffer
+		logger := c.of(slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))).Named("shard-0")
+		for _, level := range []string{c.want, "DEBUG"} { // the second is a repetition
+			log.Reset()
+			logger.Log(c.level, "trouble", "peer", "n2")
+			if want := "level=" + level + ` msg="raft.shard-0: trouble" peer=n2`; !strings.Contains(log.String(), want) {
+				t.Errorf("%v is logged as %q, want %q", c.level, log.String(), want)
+			}
 		}
 	}
 }
@@ -65,14 +59,39 @@ func TestRoutineTroubleIsAWarningOnlyIfItLasts(t *testing.T) {
 	})
 }
 
-func TestOnlyAnElectionAfterALostLeaderIsAWarning(t *testing.T) {
+func TestASilentLeaderIsAWarning(t *testing.T) {
+	t.Parallel()
 	var log syncBuffer
-	logger := raftLogger(slog.New(slog.NewTextHandler(&log, nil))).Named("shard-0")
-	for _, leader := range []string{"", "n2"} {
-		logger.Warn("heartbeat timeout reached, starting election", "last-leader-addr", raft.ServerAddress(leader), "last-leader-id", raft.ServerID(leader))
-		if warned := strings.Contains(log.String(), "level=WARN"); warned != (leader != "") {
-			t.Errorf("after the leader %q, the log has %q", leader, log.String())
+	g := startReplicasLogging(t, 3, slog.New(slog.NewTextHandler(&log, nil)))
+	leader := g.awaitLeader()
+	leader.mustApply(t, "x")
+	g.awaitSame(0)
+	must(t, leader.raft.Shutdown().Error())
+	want := regexp.MustCompile(`level=WARN msg="the leader is silent.* leader=` + leader.options.Node)
+	for began := time.Now(); !want.MatchString(log.String()); time.Sleep(10 * time.Millisecond) {
+		if time.Since(began) > 10*time.Second {
+			t.Fatalf("the log lacks %s:\n%s", want, log.String())
 		}
+	}
+}
+
+func TestASnapshotThatRaftPutsOffIsNoFailure(t *testing.T) {
+	t.Parallel()
+	var log syncBuffer
+	g := startReplicasLogging(t, 1, slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	r := g.awaitLeader()
+	r.mustApply(t, "x")
+	must(t, r.raft.AddNonvoter("absent", "absent", 0, 0).Error())
+	for range lastingTimes {
+		r.snapshot(t.Context())
+	}
+	if text := log.String(); r.snapshots.Covered() != 0 || strings.Contains(text, "level=ERROR") || strings.Count(text, "failed to take snapshot") > 2 {
+		t.Errorf("a snapshot covers %d, and the log has:\n%s", r.snapshots.Covered(), text)
+	}
+	r.mustApply(t, "y")
+	r.snapshot(t.Context())
+	if r.snapshots.Covered() != r.LastIndex() {
+		t.Errorf("after another entry, a snapshot covers %d of %d", r.snapshots.Covered(), r.LastIndex())
 	}
 }
 

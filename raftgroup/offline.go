@@ -19,7 +19,7 @@ func offline(o Options, use func(*Group) error) error {
 	g, dir := &Group{options: o}, filepath.Join(o.Dir, o.Name)
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = g.openFiles(dir, raftLogger(o.Logger))
+		err = g.openFiles(dir, partsLogger(o.Logger))
 	}
 	if err == nil {
 		err = use(g)

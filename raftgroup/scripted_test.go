@@ -46,7 +46,8 @@ func startScripted(t *testing.T, kind LogStoreKind) *scripted {
 	})
 	var err error
 	s.leader, err = link.New(t.Context(), link.Options{
-		Number: o.Number, Port: o.Transport, Address: o.Address, Hub: hub, Log: scriptedLog{}, Logger: hclog.NewNullLogger(),
+		Number: o.Number, Port: o.Transport, Address: o.Address, Hub: hub, Log: scriptedLog{},
+		Logger: hclog.NewNullLogger(), RaftLogger: hclog.NewNullLogger(),
 	})
 	must(t, err)
 	o.Transport.Serve()

@@ -151,7 +151,7 @@ func TestRealTroubleIsLoggedAsAWarning(t *testing.T) {
 	leader := c.LeaderOf(0)
 	others := harness.AllBut(c.Nodes, leader)
 	c.Pause(leader)
-	awaitWarning(others, `shard-0: heartbeat timeout reached.*last-leader-id=`+leader.ID)
+	awaitWarning(others, `the leader is silent.*group=shard-0 leader=`+leader.ID)
 
 	c.Kill(leader)
 	awaitWarning(others, `shard-0: failed to (heartbeat|appendEntries) to.*`+leader.ID)

@@ -45,7 +45,7 @@ func standalone(t *testing.T, stopped context.Context, ln net.Listener, node str
 	port := rafttest.NewPort(node, ln, nil)
 	made, err := New(stopped, Options{
 		Node: raft.ServerID(node), Number: 1, Port: port, Address: func(string) (string, error) { return peer.String(), nil },
-		Log: log, Verify: logstore.Verify, Logger: hclog.NewNullLogger(),
+		Log: log, Verify: logstore.Verify, Logger: hclog.NewNullLogger(), RaftLogger: hclog.NewNullLogger(),
 	})
 	must(t, err)
 	port.Serve()
