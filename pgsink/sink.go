@@ -6,6 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"headcount/pg/feed"
 	"headcount/pg/pglayout"
 	"headcount/pg/pgurl"
@@ -15,7 +17,6 @@ import (
 	"headcount/pgsink/internal/diff"
 	"headcount/pgsink/internal/migrate"
 	"headcount/pgsink/internal/readback"
-	"headcount/pgsink/internal/retry"
 	"headcount/pgsink/internal/upkeep"
 	"headcount/pgsink/internal/writer"
 )
@@ -101,7 +102,15 @@ func (o Options) limits() pgurl.Limits {
 	return pgurl.Limits{Connect: o.ConnectTimeout, Lock: o.LockTimeout, Statement: o.StatementTimeout}
 }
 
-func (o Options) backoff() retry.Backoff { return retry.Backoff{Min: o.BackoffMin, Max: o.BackoffMax} }
+// backoff returns the waits after failures. Each is between half and all of its bound, so that nodes do not retry in step.
+func (o Options) backoff() backoff.BackOff {
+	return &backoff.ExponentialBackOff{
+		InitialInterval:     min(o.BackoffMin, o.BackoffMax) * 3 / 4,
+		MaxInterval:         o.BackoffMax * 3 / 4,
+		RandomizationFactor: 1.0 / 3,
+		Multiplier:          2,
+	}
+}
 
 func fill[T int | time.Duration](value *T, otherwise T) {
 	if *value <= 0 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/semaphore"
 
 	"headcount/pg/pglayout"
 	"headcount/pg/pgurl"
@@ -67,8 +68,8 @@ type Feed struct {
 	o          Options
 	pool       *pgurl.Pool
 	readers    *pgurl.Pool
-	reading    chan struct{} // holds an element for each connection of a reader
-	aligning   chan struct{} // a lock
+	reading    *semaphore.Weighted // the readers' connections
+	aligning   *semaphore.Weighted // a lock
 	maintainer atomic.Pointer[maintainer]
 	inUse      atomic.Bool   // a maintainer has found that the database has had a watch
 	events     atomic.Uint64 // that this node's maintainers have seen added
@@ -78,7 +79,7 @@ type Feed struct {
 func Open(url string, o Options) (_ *Feed, err error) {
 	limits := pgurl.Limits{Connect: waitMax, Lock: waitMax, Statement: statementMax}
 	o.Keep = cmp.Or(o.Keep, 7*24*time.Hour)
-	f := &Feed{o: o, aligning: make(chan struct{}, 1)}
+	f := &Feed{o: o, aligning: semaphore.NewWeighted(1)}
 	open := func(purpose pgurl.Purpose) (*pgurl.Pool, error) {
 		return pgurl.OpenPool(url, pgurl.PoolOptions{Limits: limits, Budget: o.Budget, Purpose: purpose, IdleMax: 30 * time.Second, Guard: f.Guard})
 	}
@@ -89,7 +90,7 @@ func Open(url string, o Options) (_ *Feed, err error) {
 		f.pool.Close()
 		return nil, err
 	}
-	f.reading = make(chan struct{}, f.readers.Stat().MaxConns())
+	f.reading = semaphore.NewWeighted(int64(f.readers.Stat().MaxConns()))
 	return f, nil
 }
 

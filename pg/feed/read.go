@@ -1,6 +1,7 @@
 package feed
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -17,16 +18,16 @@ const (
 	pollEvery = 250 * time.Millisecond
 )
 
+var errReadersBusy = errors.New("PostgreSQL has not answered earlier requests")
+
 // view reads a snapshot on one of the readers' connections.
 func (f *Feed) view(ctx context.Context, do func(context.Context, pgx.Tx, state) error) error {
-	select {
-	case f.reading <- struct{}{}:
-		defer func() { <-f.reading }()
-	case <-time.After(2 * waitMax):
-		return errors.New("PostgreSQL has not answered earlier requests")
-	case <-ctx.Done():
-		return ctx.Err()
+	waiting, endWait := context.WithTimeout(ctx, 2*waitMax)
+	defer endWait()
+	if f.reading.Acquire(waiting, 1) != nil {
+		return cmp.Or(ctx.Err(), errReadersBusy)
 	}
+	defer f.reading.Release(1)
 	ctx, cancel := context.WithTimeout(ctx, 2*statementMax)
 	defer cancel()
 	return f.readers.Transact(ctx, snapshot, func(tx pgx.Tx) error {

@@ -10,6 +10,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/semaphore"
 
 	"headcount/internal/wait"
 	"headcount/pg/pglayout"
@@ -41,7 +42,7 @@ var (
 // Database is a node's connections for lists, which are separate from the copy's. Any goroutine may use it.
 type Database struct {
 	pool           *pgurl.Pool
-	pages, streams chan struct{} // hold an element for each
+	pages, streams *semaphore.Weighted // limit the lists of each kind
 	stallMax       time.Duration
 
 	ctx  context.Context // of the streams
@@ -62,11 +63,14 @@ func Open(url string, budget *pgurl.Budget, guard func() string) (*Database, err
 	if err != nil {
 		return nil, err
 	}
-	streamsMax := pool.Stat().MaxConns() / 2 // so that pages always have connections
-	db := &Database{pool: pool, pages: make(chan struct{}, pagesMax), streams: make(chan struct{}, streamsMax), stallMax: stallMax}
+	db := &Database{pool: pool, pages: semaphore.NewWeighted(pagesMax), stallMax: stallMax}
+	db.streams = semaphore.NewWeighted(db.streamsMax())
 	db.ctx, db.stop = context.WithCancel(context.Background())
 	return db, nil
 }
+
+// streamsMax leaves half of the connections to pages.
+func (db *Database) streamsMax() int64 { return int64(db.pool.Stat().MaxConns() / 2) }
 
 // Close breaks off all lists, and waits for their connections.
 func (db *Database) Close() {
@@ -138,13 +142,11 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 	if !utf8.ValidString(q.After) || strings.ContainsRune(q.After, 0) {
 		return nil, ErrAfter
 	}
-	places := db.pages
+	limit := db.pages
 	if q.Limit == 0 {
-		places = db.streams
+		limit = db.streams
 	}
-	select {
-	case places <- struct{}{}:
-	default:
+	if !limit.TryAcquire(1) {
 		return nil, ErrBusy
 	}
 	ctx, cancel := context.WithTimeout(ctx, pageMax)
@@ -157,11 +159,14 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 		return err
 	})
 	if err != nil {
-		<-places
+		limit.Release(1)
 		return nil, err
 	}
 	l := &List{Age: v.Age, Differs: v.Differs}
-	release := func() { pgurl.End(tx.Rollback); <-places }
+	release := func() {
+		pgurl.End(tx.Rollback)
+		limit.Release(1)
+	}
 	s, err := newSelection(ctx, tx, q, v)
 	if err == nil && q.Limit > 0 {
 		err = s.page(ctx, l)

@@ -156,7 +156,7 @@ func TestStreams(t *testing.T) {
 	}
 
 	var open []*List
-	for range cap(f.db.streams) {
+	for range f.db.streamsMax() {
 		open = append(open, must(f.list("a", "", 0)))
 	}
 	if _, err := f.list("a", "", 0); !errors.Is(err, ErrBusy) {

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"math/rand/v2"
 	"net/http"
 	"time"
+
+	"github.com/cenkalti/backoff/v5"
 
 	"headcount/internal/config"
 	"headcount/internal/wait"
@@ -70,32 +71,30 @@ func (s *sender) run(ctx context.Context) {
 	defer s.unfed.end(s.hook.Name)
 	defer s.failing.end(s.hook.Name)
 	defer func() { s.connections.CloseIdleConnections() }()
-	backoff := backoffMin
+	pauses := backoff.ExponentialBackOff{InitialInterval: backoffMin, MaxInterval: backoffMax, Multiplier: 1.5, RandomizationFactor: 0.125}
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.attempt(ctx)
 		s.tried = true
 		if _, ok := errors.AsType[*feedError](err); ok && ctx.Err() == nil {
 			s.noteUnfed(began, err)
-			wait.Pause(ctx, min(backoff, feedBackoffMax))
-			backoff = min(backoff*3/2, backoffMax)
+			wait.Pause(ctx, min(pauses.NextBackOff(), feedBackoffMax))
 			continue
 		}
 		s.unfed.end(s.hook.Name)
 		s.warnedUnfed = false
 		if err == nil || ctx.Err() != nil {
 			s.failing.end(s.hook.Name)
-			backoff = backoffMin
+			pauses.Reset()
 			continue
 		}
 		s.failing.extend(s.hook.Name, began, "fails: "+err.Error())
-		pause := backoff - rand.N(backoff/4)
+		pause := pauses.NextBackOff()
 		if refused, ok := errors.AsType[*refusal](err); ok {
 			pause = max(pause, refused.retryAfter)
 		}
 		s.logger.Warn("a webhook has failed, and is tried again", "webhook", s.hook.Name, "in", pause.Round(time.Millisecond), "err", err)
 		wait.Pause(ctx, pause)
-		backoff = min(backoff*3/2, backoffMax)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/semaphore"
 
 	"headcount/pgsink/internal/database"
 )
@@ -17,7 +18,7 @@ type Comparer struct {
 	db     database.DB
 	dir    string
 	shards func() int
-	slots  chan struct{} // holds an element for each scan that runs
+	slots  *semaphore.Weighted // limits the scans that run
 
 	mu      sync.Mutex
 	waiting map[Segments]*scan // the scans that have not begun
@@ -30,7 +31,7 @@ const gatherMax = time.Second
 
 // NewComparer returns a Comparer that keeps its files in dir. shards returns the number of shards that the node leads.
 func NewComparer(db database.DB, dir string, shards func() int) *Comparer {
-	return &Comparer{db: db, dir: dir, shards: shards, slots: make(chan struct{}, scansMax), waiting: make(map[Segments]*scan)}
+	return &Comparer{db: db, dir: dir, shards: shards, slots: semaphore.NewWeighted(scansMax), waiting: make(map[Segments]*scan)}
 }
 
 // Segments names the two segments to compare.
@@ -96,10 +97,8 @@ func (c *Comparer) run(ctx context.Context, s *scan) error {
 	if c.shards() > 1 {
 		c.gather(ctx, s)
 	}
-	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
-	case <-ctx.Done():
+	if c.slots.Acquire(ctx, 1) == nil { // otherwise ctx has ended, and the read fails
+		defer c.slots.Release(1)
 	}
 	c.mu.Lock()
 	delete(c.waiting, s.Segments)

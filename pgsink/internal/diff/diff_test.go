@@ -80,8 +80,8 @@ func TestEachShardGetsItsDifferences(t *testing.T) {
 			return c.waiting[segments] != nil && len(c.waiting[segments].present()) == count
 		})
 	}
-	for range scansMax {
-		c.slots <- struct{}{}
+	if !c.slots.TryAcquire(scansMax) {
+		t.Fatal("a scan is running")
 	}
 	stop := copytest.Go(t, func(ctx context.Context) error {
 		if _, err := c.Compare(ctx, segments, Shard{}); !errors.Is(err, context.Canceled) {
@@ -118,7 +118,7 @@ func TestEachShardGetsItsDifferences(t *testing.T) {
 	awaitWaiting(1 + shards)
 	stop()
 	awaitWaiting(shards)
-	<-c.slots
+	c.slots.Release(1)
 	comparing.Wait()
 	if scans := len(slices.CompactFunc(began[:], time.Time.Equal)); scans != 1 {
 		t.Errorf("%d scans", scans)

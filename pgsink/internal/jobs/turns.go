@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"golang.org/x/sync/semaphore"
+
 	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/writer"
 )
@@ -14,19 +16,21 @@ type turns struct {
 	writer     *writer.Writer
 	progressed func(entry uint64)
 	overtakes  bool
-	lock       chan struct{} // serves in the order of asking; a [sync.Mutex] would give a worker two turns for each of the others
+	lock       *semaphore.Weighted // serves in the order of asking; a [sync.Mutex] would give a worker two turns for each of the others
 
 	erased *writer.Erasures // only for whoever has the turn
 }
 
 func newTurns(w *writer.Writer, progressed func(uint64), overtakes bool) *turns {
-	return &turns{writer: w, progressed: progressed, overtakes: overtakes, lock: make(chan struct{}, 1), erased: w.NewErasures()}
+	return &turns{writer: w, progressed: progressed, overtakes: overtakes, lock: semaphore.NewWeighted(1), erased: w.NewErasures()}
 }
 
 // take calls do in its turn, and again if do has learned of an erasure.
 func (t *turns) take(do func() error) error {
-	t.lock <- struct{}{}
-	defer func() { <-t.lock }()
+	if err := t.lock.Acquire(context.Background(), 1); err != nil {
+		return err
+	}
+	defer t.lock.Release(1)
 	for {
 		if err := do(); !errors.Is(err, writer.ErrErased) {
 			return err

@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"headcount/pgsink/internal/database"
 )
 
@@ -33,15 +35,15 @@ type Schema struct {
 	pause  time.Duration // between the transactions of a conversion
 	warn   func(string)  // of a change that stops logical replication; nil: such a change is refused
 
-	turn       chan struct{} // a lock, held by whoever migrates
-	version    atomic.Int64  // the least version that the database is known to have
+	turn       *semaphore.Weighted // a lock, held by whoever migrates
+	version    atomic.Int64        // the least version that the database is known to have
 	expiresBy  atomic.Bool
 	converting atomic.Pointer[string]
 }
 
 // New returns a Schema that knows nothing yet. A conversion pauses after each of its transactions.
 func New(db database.DB, logger *slog.Logger, pause time.Duration) *Schema {
-	return &Schema{db: db, logger: logger, pause: pause, turn: make(chan struct{}, 1)}
+	return &Schema{db: db, logger: logger, pause: pause, turn: semaphore.NewWeighted(1)}
 }
 
 // HasExpiresBy reports whether the table users was last seen with that column.
@@ -93,12 +95,10 @@ func (s *Schema) Ensure(ctx context.Context, needed int) error {
 func (s *Schema) Recheck(ctx context.Context, needed int) error { return s.migrate(ctx, needed, false) }
 
 func (s *Schema) migrate(ctx context.Context, needed int, trusting bool) error {
-	select {
-	case s.turn <- struct{}{}:
-		defer func() { <-s.turn }()
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := s.turn.Acquire(ctx, 1); err != nil {
+		return err
 	}
+	defer s.turn.Release(1)
 	if trusting && s.Has(needed) {
 		return nil
 	}

@@ -6,8 +6,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
+
 	"headcount/internal/wait"
-	"headcount/pgsink/internal/retry"
 )
 
 // ackMax bounds one acknowledgement. Its outcome is then unknown, and it is repeated.
@@ -28,7 +29,7 @@ type Acker struct {
 type AckOptions struct {
 	Interval          time.Duration // between acknowledgements
 	Rows              int           // this many flushed rows are acknowledged before the Interval is over
-	Backoff           retry.Backoff
+	Backoff           backoff.BackOff
 	Logger            *slog.Logger
 	Succeeded, Failed func() // count the attempts
 }
@@ -57,7 +58,7 @@ func (a *Acker) Run(ctx context.Context) {
 			}
 			a.o.Failed()
 			a.o.Logger.Warn("rows that PostgreSQL has stored could not be marked as copied in the outbox; trying again", "error", err)
-			a.o.Backoff.Wait(ctx)
+			wait.Pause(ctx, a.o.Backoff.NextBackOff())
 			continue
 		}
 		a.o.Succeeded()

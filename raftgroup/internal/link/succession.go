@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/cenkalti/backoff/v5"
 	"github.com/hashicorp/raft"
 
 	"headcount/internal/wait"
@@ -141,7 +142,8 @@ func (t *Transport) wins(ctx context.Context, own *bid, leader raft.ServerID) bo
 // awaitBid asks a voter until it has a bid. It returns nil when ctx ends, or this replica's own bid is void.
 func (t *Transport) awaitBid(ctx context.Context, id raft.ServerID, own *bid) *bid {
 	request := wire.Append(nil, uint64(t.options.Number), own.term)
-	for pause := bidPauseMin; ctx.Err() == nil && t.stands(own); pause = min(2*pause, bidPauseMax) {
+	pauses := backoff.ExponentialBackOff{InitialInterval: bidPauseMin, MaxInterval: bidPauseMax, Multiplier: 2}
+	for ctx.Err() == nil && t.stands(own) {
 		if address, err := t.options.Address(string(id)); err == nil {
 			reply, err := t.options.Port.Call(ctx, transport.To(string(id), address), kindBid, request)
 			f := wire.Reader{Rest: reply}
@@ -149,7 +151,7 @@ func (t *Transport) awaitBid(ctx context.Context, id raft.ServerID, own *bid) *b
 				return theirs
 			}
 		}
-		wait.Pause(ctx, pause)
+		wait.Pause(ctx, pauses.NextBackOff())
 	}
 	return nil
 }
