@@ -56,7 +56,7 @@ func startCopiedClusterOf(t *testing.T, segmentsMax uint64) *copiedCluster {
 		t.Fatal(err)
 	}
 	t.Cleanup(server.Stop)
-	sink, err := pgsink.Open(server.URL(), pgsink.Options{})
+	sink, err := pgsink.OpenWithoutSeat(server.URL(), pgsink.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,6 +76,7 @@ func startCopiedClusterOf(t *testing.T, segmentsMax uint64) *copiedCluster {
 	c.Database, c.replicas = sink.Database(), 3
 	c.adjust = func(o *Options) {
 		o.Settings.SegmentsMax, o.Database, o.CopyFailure, o.MembersURL = segmentsMax, c, sink.Failure, server.URL()
+		o.Seat = sink.Seat()
 		o.Copy = func(ctx context.Context, incarnation string, shard uint32, outbox *Outbox) {
 			_ = sink.Run(ctx, pgsink.Stream{Incarnation: incarnation, Shard: shard}, outbox) // the stream is valid
 		}

@@ -23,7 +23,7 @@ func MigrateUp(ctx context.Context, url string) error {
 // MigrateUpReporting is like [MigrateUp], but calls report as each step of a conversion begins, and with warnings about what
 // logical replication subscribers of the database now need.
 func MigrateUpReporting(ctx context.Context, url string, report func(doing string)) error {
-	s, err := Open(url, Options{})
+	s, err := OpenWithoutSeat(url, Options{})
 	if err != nil {
 		return err
 	}

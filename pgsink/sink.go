@@ -123,7 +123,7 @@ type Sink struct {
 	o        Options
 	db       database.DB
 	health   database.DB // for [Sink.WatchLosses] and the seat, which must not wait behind flushes
-	seat     *seat.Claimant
+	seat     seat.Claim
 	feed     *feed.Feed
 	schema   *migrate.Schema
 	writers  *writer.Node
@@ -133,9 +133,19 @@ type Sink struct {
 	losses   atomic.Pointer[lossesReading] // the last one
 }
 
-// Open returns a Sink for the database at a URL. It does not connect, so PostgreSQL need not be up. An error does not repeat
-// the URL's password. The caller must close the Sink.
-func Open(url string, o Options) (*Sink, error) {
+// Open returns the Sink of a node for the database at a URL. The Sink uses the database only while the node's cluster owns it:
+// see [Sink.Seat]. Open does not connect, so PostgreSQL need not be up. An error does not repeat the URL's password. The caller
+// must close the Sink.
+func Open(url string, cluster seat.Cluster, o Options) (*Sink, error) {
+	return open(url, o, func(s *Sink) seat.Claim { return seat.New(cluster, s.health.Pool, s.o.Logger) })
+}
+
+// OpenWithoutSeat is [Open] for a program that is not a node. The Sink uses the database whichever cluster owns it.
+func OpenWithoutSeat(url string, o Options) (*Sink, error) {
+	return open(url, o, func(*Sink) seat.Claim { return seat.None{} })
+}
+
+func open(url string, o Options, newClaim func(*Sink) seat.Claim) (*Sink, error) {
 	o = o.withDefaults()
 	s := &Sink{o: o}
 	options := pgurl.PoolOptions{
@@ -152,7 +162,7 @@ func Open(url string, o Options) (*Sink, error) {
 		pool.Close()
 		return nil, err
 	}
-	s.seat = seat.New(s.health.Pool, o.Logger)
+	s.seat = newClaim(s)
 	s.schema = migrate.New(s.db, o.Logger, o.RetentionPause)
 	s.schema.Created = s.seat.Await
 	migrateFeed := func(ctx context.Context) error {
@@ -190,9 +200,8 @@ func (s *Sink) Close() {
 // Feed returns the feed of changes that the Sink's flushes write. It is closed with the Sink.
 func (s *Sink) Feed() *feed.Feed { return s.feed }
 
-// Seat returns the claimant that marks the database as in use by this cluster. Once a node has been given the claimant, it keeps
-// a second cluster out of the Sink's database.
-func (s *Sink) Seat() *seat.Claimant { return s.seat }
+// Seat returns the claim that keeps a second cluster out of the Sink's database. The node must run its Keep.
+func (s *Sink) Seat() seat.Claim { return s.seat }
 
 // Database returns the Sink's database for reading back what was copied to it.
 func (s *Sink) Database() resync.Database { return readback.Reader{DB: s.db, Schema: s.schema} }

@@ -21,7 +21,7 @@ import (
 )
 
 func TestOpenRefusesWhatIsNoURLAndKeepsThePassword(t *testing.T) {
-	_, err := Open("postgres://user:geheim@host:port/x", Options{})
+	_, err := OpenWithoutSeat("postgres://user:geheim@host:port/x", Options{})
 	if err == nil || strings.Contains(err.Error(), "geheim") {
 		t.Fatalf("open: %v", err)
 	}

@@ -63,7 +63,7 @@ func testOptions(t *testing.T) Options {
 
 func mustOpen(t testing.TB, url string, o Options) *Sink {
 	t.Helper()
-	s, err := Open(url, o)
+	s, err := OpenWithoutSeat(url, o)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,10 +23,10 @@ const (
 // Options configures [Open].
 type Options struct {
 	Migrate func(context.Context) error // gives the database the feed's tables
-	Seat    *seat.Claimant              // nil: any cluster may use the database
-	Keep    time.Duration               // how long events are kept; default 7 days
-	Dir     string                      // takes the list of a segment's members while they are seeded
-	Budget  *pgurl.Budget               // see [pgurl.PoolOptions]
+	Seat    seat.Claim
+	Keep    time.Duration // how long events are kept; default 7 days
+	Dir     string        // takes the list of a segment's members while they are seeded
+	Budget  *pgurl.Budget // see [pgurl.PoolOptions]
 	Logger  *slog.Logger
 }
 

@@ -25,7 +25,7 @@ func newWatching(t *testing.T, shards int) *watching {
 }
 
 func (w *watching) open() *pgsink.Sink {
-	s, err := pgsink.Open(w.URL, pgsink.Options{AckRows: 1, BackoffMax: 50 * time.Millisecond})
+	s, err := pgsink.OpenWithoutSeat(w.URL, pgsink.Options{AckRows: 1, BackoffMax: 50 * time.Millisecond})
 	if err != nil {
 		w.Fatal(err)
 	}

@@ -1,0 +1,34 @@
+package seat
+
+import (
+	"context"
+
+	"headcount/internal/finding"
+)
+
+// Claim is what the users of a database need of a [Claimant], which explains the methods.
+type Claim interface {
+	Guard() string
+	Keep(context.Context)
+	Await(context.Context) error
+	Insist(context.Context) error
+	Findings() (found []finding.Finding, known bool)
+}
+
+// None is the [Claim] of a program that is not a node, such as a migration. It takes no seat, and is never kept out.
+type None struct{}
+
+// Guard returns no statement.
+func (None) Guard() string { return "" }
+
+// Keep returns at once.
+func (None) Keep(context.Context) {}
+
+// Await returns at once.
+func (None) Await(context.Context) error { return nil }
+
+// Insist returns at once.
+func (None) Insist(context.Context) error { return nil }
+
+// Findings returns none.
+func (None) Findings() (found []finding.Finding, known bool) { return nil, true }
