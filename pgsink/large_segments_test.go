@@ -158,7 +158,9 @@ BEGIN
     INSERT INTO seen SELECT NEW.index, count(*) FROM users WHERE segment = 'old';
     RETURN NULL;
 END $$;
-CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION see()`)
+CREATE CONSTRAINT TRIGGER see AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED FOR EACH ROW
+    WHEN (NEW.updated_at > 'epoch') -- not the receipts
+    EXECUTE FUNCTION see()`)
 	o.FlushRowsMax = 3
 	lead(t, mustOpen(t, url, o), testStream, outbox)
 	outbox.Append(replace("old", "new"))
