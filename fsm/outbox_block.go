@@ -39,13 +39,13 @@ type outboxBuffer struct {
 const sparesMax = 16
 
 // beginBlock opens a block with room for at least so many bytes.
-func (o *outbox) beginBlock(room int) {
+func (o *outbox) beginBlock(capacity int) {
 	buffer := new(outboxBuffer)
 	if n := len(o.spares); n > 0 {
 		buffer, o.spares = o.spares[n-1], o.spares[:n-1]
 	}
-	if cap(buffer.bytes) < room {
-		buffer.bytes = make([]byte, 0, room+room/8)
+	if cap(buffer.bytes) < capacity {
+		buffer.bytes = make([]byte, 0, capacity+capacity/8)
 	}
 	o.open = outboxBlock{data: buffer.bytes, buffer: buffer}
 	o.openAcked, o.openTill = outboxPart{}, 0

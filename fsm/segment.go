@@ -112,7 +112,7 @@ func (st *state) segmentFor(title []byte, isDraft bool) *segment {
 	if s, ok := st.segments[string(title)]; ok {
 		return s
 	}
-	if !isDraft && !st.hasRoomFor(title) {
+	if !isDraft && !st.isWithinLimit(title) {
 		return nil
 	}
 	s := st.newSegment(st.seedFor(string(title)))
@@ -120,8 +120,8 @@ func (st *state) segmentFor(title []byte, isDraft bool) *segment {
 	return s
 }
 
-// hasRoomFor reports whether a segment exists, or would be within the limit. The drafts of uploads do not count.
-func (st *state) hasRoomFor(title []byte) bool {
+// isWithinLimit reports whether a segment exists, or would be within the limit. The drafts of uploads do not count.
+func (st *state) isWithinLimit(title []byte) bool {
 	return uint64(len(st.segments)-len(st.drafts)) < st.settings.SegmentsMax || st.segments[string(title)] != nil
 }
 

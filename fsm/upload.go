@@ -129,7 +129,7 @@ func (st *state) fillDraft(up *openUpload, u *upcoming) (s Status, isNews bool) 
 	switch {
 	case t.stage != upload.Open, !u.record.Op.IsPut(), u.record.IsOrdered():
 		return Outdated, false
-	case !st.hasRoomFor(u.record.Segment):
+	case !st.isWithinLimit(u.record.Segment):
 		return SegmentsFull, false
 	}
 	up.tally.Memberships++

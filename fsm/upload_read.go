@@ -19,7 +19,7 @@ func (m *Machine) UploadProgress(id upload.ID, title string) upload.Progress {
 		return upload.Progress{Stage: upload.Ended}
 	}
 	t := up.targets[title]
-	if t.stage == upload.Open && st.drafts[string(t.draft)] && !st.hasRoomFor([]byte(title)) {
+	if t.stage == upload.Open && st.drafts[string(t.draft)] && !st.isWithinLimit([]byte(title)) {
 		t.stage = upload.NoRoom
 	}
 	return upload.Progress{Tally: up.tally, Stage: cmp.Or(t.stage, upload.Unnamed)}

@@ -36,11 +36,11 @@ func (g *Group) NoteLeader(id string, term, committed uint64) {
 	}
 }
 
-// guard is the group as its [link.Guard].
-type guard struct{ *Group }
+// lossCheck is the group as its [link.LossCheck].
+type lossCheck struct{ *Group }
 
-// CheckLeader implements [link.Guard].
-func (g guard) CheckLeader(a *raft.AppendEntriesRequest) error {
+// CheckLeader implements [link.LossCheck].
+func (g lossCheck) CheckLeader(a *raft.AppendEntriesRequest) error {
 	committed := g.store.Committed() // first: the term may rise, and entries of the later one be committed
 	if a.PrevLogEntry > committed.Index || a.Term < g.Term() {
 		return g.Loss()
@@ -56,9 +56,9 @@ func (g guard) CheckLeader(a *raft.AppendEntriesRequest) error {
 	return g.Loss()
 }
 
-// Resend implements [link.Guard]. A leader does not resend an entry whose index and term the follower has, but those two do not
+// Resend implements [link.LossCheck]. A leader does not resend an entry whose index and term the follower has, but those two do not
 // prove that the entries are equal: see [Group.contradicts]. So a replica that returns asks once for its last committed entry.
-func (g guard) Resend(a *raft.AppendEntriesRequest) uint64 {
+func (g lossCheck) Resend(a *raft.AppendEntriesRequest) uint64 {
 	last := g.committedBefore
 	if last <= g.snapshots.Covered() || a.PrevLogEntry < last || a.PrevLogEntry > g.LastIndex() || a.Term < g.Term() || g.resent.Swap(true) {
 		return 0
@@ -66,9 +66,9 @@ func (g guard) Resend(a *raft.AppendEntriesRequest) uint64 {
 	return last
 }
 
-// CheckCandidate implements [link.Guard]. Raft prefers a log of a later term, even if it ends before a committed entry.
+// CheckCandidate implements [link.LossCheck]. Raft prefers a log of a later term, even if it ends before a committed entry.
 // After a loss, that would let the replica that was away win, and have the majority stand apart.
-func (g guard) CheckCandidate(id string, lastTerm, lastIndex uint64) error {
+func (g lossCheck) CheckCandidate(id string, lastTerm, lastIndex uint64) error {
 	switch may, committed := g.options.MayVoteFor, g.store.Committed(); {
 	case id == g.options.Node:
 	case may != nil && !may(id):

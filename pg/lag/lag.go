@@ -63,6 +63,6 @@ func (w *Window[V]) IsAhead(position int64, l Limit, now time.Time) bool {
 	if len(w.Pending) == 0 || position <= w.Copied || now.Sub(w.Moved) >= StuckAfter {
 		return false
 	}
-	room := min(max(int64(w.rate*l.Age.Seconds()), l.RecordsMin), l.RecordsMax)
-	return position-w.Copied > room || now.Sub(w.Pending[0].at) > l.Age
+	limit := min(max(int64(w.rate*l.Age.Seconds()), l.RecordsMin), l.RecordsMax)
+	return position-w.Copied > limit || now.Sub(w.Pending[0].at) > l.Age
 }

@@ -19,7 +19,7 @@ type Owns func(entry uint64, id []byte) bool
 // The result ends before the first entry that changes an unknown segment, or that would bring the added records above
 // recordsMax.
 func (b Batch) Expand(known Segments, owns Owns, recordsMax int) Batch {
-	x := expansion{segments: known, owns: owns, room: recordsMax, watches: b.watches}
+	x := expansion{segments: known, owns: owns, recordsLeft: recordsMax, watches: b.watches}
 	expanded := Batch{watches: b.watches, expanded: ChangedSegments(b.Records)}
 	for e, records := range b.All() {
 		x.time, x.steps, x.changes = e.Time, nil, e.changes
@@ -50,10 +50,10 @@ func ChangedSegments(records []fsm.Record) (titles []string) {
 
 // expansion replays a batch on the segments that it changes whole, to know their members at each change.
 type expansion struct {
-	segments Segments
-	owns     Owns
-	room     int          // for the records of further changes
-	records  []fsm.Record // none of them about a whole segment
+	segments    Segments
+	owns        Owns
+	recordsLeft int          // for the records of further changes
+	records     []fsm.Record // none of them about a whole segment
 
 	watches feed.Watches
 	time    int64       // of the entry that is being added
@@ -76,8 +76,8 @@ func (x *expansion) addEntry(index uint64, records []fsm.Record) bool {
 
 func (x *expansion) addChange(index uint64, change fsm.Record) bool {
 	ended, renamed := x.segments[Text(change.Segment)], x.segments[Text(change.With)]
-	x.room -= len(ended) + 2*len(renamed)
-	if x.room < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
+	x.recordsLeft -= len(ended) + 2*len(renamed)
+	if x.recordsLeft < 0 || ended == nil || renamed == nil && change.Op == fsm.OpReplace {
 		return false
 	}
 	for _, title := range [...][]byte{change.Segment, change.With} {

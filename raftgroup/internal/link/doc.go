@@ -13,7 +13,7 @@
 //   - A follower is told that an entry is committed only once the entry is durable on the leader, and
 //     the follower is known to have the same one.
 //   - Raft gets no entry that fails its checksum, no request from a node that lacks the [Fence], and none
-//     to which the [Guard] objects.
+//     to which the [LossCheck] objects.
 //   - Only Raft's main loop changes the term. Heartbeats are answered even while it waits for the disk.
 //   - An idle group sends nothing but heartbeats, and those of all groups go to a node in one request.
 //   - A leader is replaced before the heartbeat timeout only if a majority has seen its process end.

@@ -19,7 +19,7 @@ func (t *Transport) admit(command any) error {
 	if err := cmp.Or(t.options.Fence.check(command), t.verify(command)); err != nil {
 		return err
 	}
-	return t.guard(command)
+	return t.objection(command)
 }
 
 // Serve passes heartbeats and the requests of all streams to Raft, until the transport stops. A request
