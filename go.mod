@@ -114,6 +114,7 @@ require (
 
 tool (
 	github.com/kisielk/errcheck
+	golang.org/x/exp/cmd/apidiff
 	honnef.co/go/tools/cmd/staticcheck
 	mvdan.cc/gofumpt
 )
