@@ -31,7 +31,7 @@ func (f filling) String() string {
 }
 
 func (f filling) room() Room {
-	r := Room{Load: Load{Free: map[string]int64{}, Bytes: map[int]int64{}}, Limits: map[string]int64{}, InPlace: true, Budget: defaultBudget, Ceiling: defaultCeiling}
+	r := Room{Load: Load{Free: map[string]int64{}, Bytes: map[int]int64{}}, Limits: map[string]int64{}, Budget: defaultBudget, Ceiling: defaultCeiling}
 	for id := range f.Nodes {
 		r.Free[id], r.Limits[id] = 0, f.limit
 	}

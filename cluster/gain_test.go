@@ -62,7 +62,6 @@ func TestSpread(t *testing.T) {
 		{"nearly full, with large reserves", "------", 71, nil, 2},
 	} {
 		s, r := roomOf(c.zones, c.mebibytes)
-		r.InPlace = true
 		for _, change := range c.changes {
 			change(s, &r)
 		}
@@ -82,7 +81,7 @@ func TestSpread(t *testing.T) {
 // end at random moments.
 func (s *simulation) grow(rounds int) (done bool) {
 	for range rounds {
-		room := Room{Load: Load{Free: s.load.Free, Bytes: map[int]int64{}}, InPlace: true, Budget: noRoom, Ceiling: noRoom}
+		room := Room{Load: Load{Free: s.load.Free, Bytes: map[int]int64{}}, Budget: noRoom, Ceiling: noRoom}
 		for number, fraction := range s.userFractions() {
 			room.Bytes[number] = int64(fraction * (1 << 40))
 		}

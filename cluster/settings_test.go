@@ -11,12 +11,8 @@ import (
 	"headcount/internal/config"
 )
 
-// released has the first version of the protocol that knows each field of the releases up to version 9.
-var released = map[string]int{
-	"segmentsMax": 0, "outboxBytesMax": 0, "historyPoints": 0, "outboxWindowBytesMax": 0, "outboxWindowSeconds": 0,
-	"tickSchedule": 0, "tickTimeZone": 0,
-	"replicas": 4, "replaceAfterSeconds": 4, "splitBytes": 4, "splitRate": 4, "splitAuto": 5, "purgeWithinSeconds": 6,
-}
+// firstFields are those that release 0.1.0 always wrote. A node refuses a field that it does not know, even a zero one.
+var firstFields = []string{"segmentsMax", "outboxBytesMax", "historyPoints", "outboxWindowBytesMax", "tickSchedule", "tickTimeZone"}
 
 func TestEveryFieldOfSettingsHasAnEntry(t *testing.T) {
 	for _, f := range reflect.VisibleFields(reflect.TypeFor[Settings]()) {
@@ -37,14 +33,8 @@ func TestEveryFieldOfSettingsHasAnEntry(t *testing.T) {
 			t.Errorf("%s must have one entry in Settings.table, and has %q", f.Name, keys)
 			continue
 		}
-		if inGrowth := s.Growth != (Growth{}); IsGrowthKey(keys[0]) != inGrowth {
-			t.Errorf("%s lies in Growth: %t, and its entry says otherwise", f.Name, inGrowth)
-		}
-		switch version, old := released[name]; {
-		case old && s.Version() != version:
-			t.Errorf("%s came with version %d, and its entry says %d", f.Name, version, s.Version())
-		case !old && (s.Version() <= 9 || option != "omitempty"):
-			t.Errorf("older nodes refuse %s: give it omitempty, and its entry a new version", f.Name)
+		if option != "omitempty" && !slices.Contains(firstFields, name) {
+			t.Errorf("nodes of the last release refuse %s: give it omitempty", f.Name)
 		}
 	}
 }
@@ -82,33 +72,29 @@ func TestAKeyChangesOnlyItsOwnSetting(t *testing.T) {
 	before.SplitUnstated = false
 	for _, c := range []struct {
 		key, value string
-		version    int
 	}{
-		{"cluster.segments_max", "7", 0},
-		{"cluster.history_points", "500", 0},
-		{"cluster.replicas", "5", 4},
-		{"cluster.replace_after", "90m", 4},
-		{"cluster.split_at", "64MiB, 2000/s", 4},
-		{"cluster.split_at", "off", 4},
-		{"cluster.purge_within", "2d", 6},
-		{"postgres.outbox_bytes_max", "3GiB", 0},
-		{"postgres.window_bytes_max", "0", 0},
-		{"postgres.window_max", "36h", 0},
-		{"postgres.lag_max", "5s", 15},
-		{"write.protected_segments", `["a, b", "optout"]`, 18},
-		{"write.expiry_step", "1h", 20},
-		{"write.expiry_step_applies_to", "all", 20},
-		{"tick.schedule", "5 * * * *", 0},
-		{"tick.time_zone", "Europe/Berlin", 0},
+		{"cluster.segments_max", "7"},
+		{"cluster.history_points", "500"},
+		{"cluster.replicas", "5"},
+		{"cluster.replace_after", "90m"},
+		{"cluster.split_at", "64MiB, 2000/s"},
+		{"cluster.split_at", "off"},
+		{"cluster.purge_within", "2d"},
+		{"postgres.outbox_bytes_max", "3GiB"},
+		{"postgres.window_bytes_max", "0"},
+		{"postgres.window_max", "36h"},
+		{"postgres.lag_max", "5s"},
+		{"write.protected_segments", `["a, b", "optout"]`},
+		{"write.expiry_step", "1h"},
+		{"write.expiry_step_applies_to", "all"},
+		{"tick.schedule", "5 * * * *"},
+		{"tick.time_zone", "Europe/Berlin"},
 	} {
 		file, rest := parsed(t, c.key, c.value)
 		if !reflect.DeepEqual(rest, fixed) {
 			t.Errorf("%s is left in the part of the file that takes a restart", c.key)
 		}
-		change, version := NewSetting(c.key, file)
-		if version != c.version || change.In.Version() > version {
-			t.Errorf("%+v needs version %d, and its command %d", c, version, change.In.Version())
-		}
+		change := Setting{Key: c.key, In: file}
 		want := before.Show()
 		want[c.key] = c.value
 		for _, command := range []Command{{Set: &change}, {Settings: &file}} {
@@ -117,13 +103,6 @@ func TestAKeyChangesOnlyItsOwnSetting(t *testing.T) {
 				t.Errorf("%s gives %v, %v", command.Encode(), m.State().Settings.Show(), err)
 			}
 		}
-	}
-}
-
-func TestSplittingForAGainNeedsALaterVersionThanItsKey(t *testing.T) {
-	file, _ := parsed(t, "cluster.split_at", "auto")
-	if change, version := NewSetting("cluster.split_at", file); version != 5 || !change.In.SplitAuto {
-		t.Errorf("%+v needs version %d", change, version)
 	}
 }
 
@@ -153,13 +132,14 @@ func TestSettingsThatAreNotInUse(t *testing.T) {
 		}
 	}
 	shown := m.State().Settings.Show()
-	if slices.ContainsFunc(slices.Collect(maps.Keys(shown)), func(key string) bool { return IsGrowthKey(key) || isOutboxKey(key) }) {
-		t.Errorf("a cluster without a placement and PostgreSQL shows %v", shown)
+	if slices.ContainsFunc(slices.Collect(maps.Keys(shown)), isOutboxKey) {
+		t.Errorf("a cluster without PostgreSQL shows %v", shown)
 	}
 	if shown["cluster.purge_within"] != "7d" {
 		t.Errorf("an unstated cluster.purge_within is shown as %q", shown["cluster.purge_within"])
 	}
-	if err := apply(m, StatePurgeWithin()); err != nil || m.State().Settings != (Settings{PurgeWithinSeconds: PurgeWithinDefault}) {
+	stated := Command{Set: &Setting{Key: "cluster.purge_within"}} // as in the logs of earlier releases
+	if err := apply(m, stated); err != nil || m.State().Settings != (Settings{PurgeWithinSeconds: PurgeWithinDefault}) {
 		t.Errorf("once it is stated: %+v, %v", m.State().Settings, err)
 	}
 }

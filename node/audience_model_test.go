@@ -192,7 +192,6 @@ func TestAudiencesAndLookupsEqualPlainSets(t *testing.T) {
 	c.replicas, c.bucketSeconds = 1, 1
 	c.adjust = func(o *Options) { o.WriteTimeout = time.Minute }
 	c.startAll()
-	c.awaitLists()
 	seed := rand.Uint64()
 	t.Log("seed", seed)
 	a := &audienceRun{testCluster: c, rand: rand.New(rand.NewPCG(seed, 0)), sets: plainSets{}}

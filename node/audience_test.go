@@ -40,7 +40,6 @@ func TestEightClientsSeeTheOldListOrTheNew(t *testing.T) {
 	c := newTestCluster(alone{t}, 3, 4)
 	c.replicas = 1
 	c.startAll()
-	c.awaitLists()
 	writer := c.nodes["n1"]
 	upload := func(title string, users int) {
 		records := make([]fsm.Record, users)

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -28,7 +29,7 @@ type testCluster struct {
 	shards    int
 	election  time.Duration // without a word from a leader; who hears from no majority steps down after half of it
 	founders  int
-	replicas  int         // 0: there is no placement, as in clusters of earlier versions
+	replicas  int         // 0: as many as there are founders
 	addresses []Addresses // of the founders first
 	nodes     map[string]*Node
 	gossips   map[string]*cluster.Gossip
@@ -123,7 +124,7 @@ func (c *testCluster) open(a Addresses, join, data string, fatal func(error)) (*
 	o := Options{
 		Release: "v1.2-" + a.ID,
 		Self:    a, DataDir: data, Listener: ln, Gossip: gossip,
-		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: c.replicas, BucketSeconds: c.bucketSeconds,
+		Cluster: "test", Founders: c.addresses[:c.founders], Shards: c.shards, Replicas: cmp.Or(c.replicas, c.founders), BucketSeconds: c.bucketSeconds,
 		Settings: cluster.Settings{SegmentsMax: 1000, HistoryPoints: 400, OutboxBytesMax: 1 << 30, TickSchedule: "every minute", TickTimeZone: "UTC"},
 		Join:     join, VotersMax: 7, WriteTimeout: 5 * time.Second, QueueBytesMax: 8 << 20, SkewMax: time.Second,
 		Raft: raftgroup.Config{
@@ -266,6 +267,7 @@ func put(id, segment string, expiry time.Time) fsm.Record {
 func TestAllNodesMoveAtOnce(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 2)
+	c.replicas = 4
 	c.startAll()
 	c.addresses = append(c.addresses, c.newAddresses("n4"))
 	c.start(c.addresses[3], c.addresses[0].Peer)

@@ -12,7 +12,6 @@ func TestLateWritesToSpentDraftsAreRemoved(t *testing.T) {
 	testenv.Slow(t)
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	c.awaitLists()
 	n, first := c.nodes["n2"], draft.First()
 	used, emptied, open := first.Title("vip"), first.Next().Title("news"), first.Next().Next().Title("sports")
 	const lookalike = "vip.new-CUSTOMERSOFTODAY"

@@ -44,8 +44,10 @@ func TestDamagedReplicasHeal(t *testing.T) {
 			if _, err := n2.Count(Read{}, []byte("s")); err == nil {
 				t.Error("n2 answers")
 			}
-			if leads := n3.Leaderships(); strings.Contains(leads, "shard-0") && strings.Contains(damaged[0], "shard-0") {
-				t.Errorf("n3 leads %s with the vote of a node that has forgotten writes", leads)
+			for _, g := range n3.groups.All() {
+				if g.IsLeader() && g.Name() == "shard-0" && strings.Contains(damaged[0], "shard-0") {
+					t.Error("n3 leads shard 0 with the vote of a node that has forgotten writes")
+				}
 			}
 
 			c.start(c.addresses[0], "")

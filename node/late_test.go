@@ -9,8 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"headcount/node/internal/peers"
 )
 
 // A follower aborts a connection that has gone silent, which discards what is still in its own kernel. A batch that has
@@ -26,7 +24,7 @@ func TestALeaderRefusesABatchThatWasHeldOnItsWay(t *testing.T) {
 	leader, follower := c.nodes[holders[0]], c.nodes[holders[1]]
 	eventually(t, "the follower can send a deadline to the preferred leader", func() bool {
 		_, told := follower.clock.TimeAt(holders[0], time.Now())
-		return told && follower.peers.InForce(peers.VersionOrder) && follower.Status().Shards[0].Leader == holders[0]
+		return told && follower.Status().Shards[0].Leader == holders[0]
 	}, func() any { return follower.Status() })
 
 	proxy.holding.Store(true)

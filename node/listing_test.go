@@ -178,7 +178,6 @@ func (l *listingRun) compareAll() {
 func TestListOfSegmentsEqualsPlainSets(t *testing.T) {
 	const shards = 3
 	c := startForListing(t, shards+1, 2, 1, 1)
-	c.awaitLists()
 	l, first := newListingRun(c), c.nodes["n1"]
 	round := func() {
 		if l.writeSome(); l.rand.IntN(3) == 0 {

@@ -13,7 +13,6 @@ import (
 	"headcount/internal/wait"
 	"headcount/node/internal/fitness"
 	"headcount/node/internal/groups"
-	"headcount/node/internal/peers"
 )
 
 // newUsers returns records that put count new users into a segment.
@@ -31,18 +30,9 @@ func (c *testCluster) upload(on *Node, segment string, users int) {
 	mustWriteAll(c.t, on, newUsers(segment, users))
 }
 
-// awaitLists waits until the nodes know of each other that they can change whole lists.
-func (c *testCluster) awaitLists() {
-	c.t.Helper()
-	for _, n := range c.nodes {
-		eventually(c.t, "the version of all nodes", func() bool { return n.peers.LowestVersion() == peers.Version }, func() any { return n.peers.LowestVersion() })
-	}
-}
-
 func TestListIsEmptiedInAllShards(t *testing.T) {
 	c := newTestCluster(t, 3, 4)
 	c.startAll()
-	c.awaitLists()
 	c.upload(c.nodes["n1"], "sports", 100)
 	var status fsm.Status
 	var at []ShardIndex
@@ -72,7 +62,6 @@ func TestListIsReplacedOnce(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 4)
 	c.startAll()
-	c.awaitLists()
 	for size := 50; size < 60; size++ {
 		c.upload(c.nodes["n1"], "sports-new", size)
 		var asking sync.WaitGroup
@@ -114,7 +103,6 @@ func TestListIsReplacedOnce(t *testing.T) {
 func TestReplacementIsFinishedByNextLeader(t *testing.T) {
 	c := newTestCluster(t, 3, 4)
 	c.startAll()
-	c.awaitLists()
 	c.upload(c.nodes["n1"], "sports", 30)
 	c.upload(c.nodes["n1"], "sports-new", 40)
 	leader := ""
@@ -144,7 +132,6 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	c.awaitLists()
 	stop := make(chan struct{})
 	var moving sync.WaitGroup
 	defer moving.Wait()
@@ -181,35 +168,10 @@ func TestListsAreReplacedWhileLeadershipsMove(t *testing.T) {
 	}
 }
 
-// An older program could not read the log. Once it has such a record, no such program can come back.
-func TestListsWaitForAllNodesOnce(t *testing.T) {
-	c := newTestCluster(t, 3, 1)
-	c.adjust = func(o *Options) { o.keepsWayBack = true }
-	c.startAll()
-	c.awaitLists()
-	n := c.nodes["n1"]
-	c.stop("n3")
-	eventually(t, "n3 is missed", func() bool { return n.peers.LowestVersion() == 1 }, func() any { return n.peers.LowestVersion() })
-	suppress := fsm.Record{Op: fsm.OpSuppress, ID: []byte("ann"), Expiry: nextWeek.Unix()}
-	var refusal *NotApplied
-	if _, _, err := n.Write(suppress); !errors.As(err, &refusal) {
-		t.Errorf("suppressing a user while a node is away: %v", err)
-	}
-	c.start(c.addresses[2], "")
-	c.awaitReady()
-	c.awaitLists()
-	wantStatus(t, n, suppress, fsm.Erased, fsm.Erased)
-	wantStatus(t, n, put("ann", "sports", nextWeek), fsm.Suppressed, fsm.Suppressed)
-	c.stop("n3")
-	eventually(t, "n3 is missed", func() bool { return n.peers.LowestVersion() == 1 }, func() any { return n.peers.LowestVersion() })
-	mustEmpty(t, n, "sports") // although a node is away
-}
-
 func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 	c := newTestCluster(t, 3, 4)
 	c.adjust = func(o *Options) { o.WriteTimeout = time.Minute } // the readers may leave little of a busy machine
 	c.startAll()
-	c.awaitLists()
 	ctx, stop := context.WithCancel(t.Context())
 	var readers sync.WaitGroup
 	defer readers.Wait()
@@ -233,7 +195,6 @@ func TestReadersSeeTheOldListOrTheNew(t *testing.T) {
 func TestRepeatedReplacementIgnoresALateWrite(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
 	c.startAll()
-	c.awaitLists()
 	for i, users := range []int{100, 1} {
 		n := c.nodes[fmt.Sprint("n", i+1)]
 		c.upload(n, "sports-new", users)

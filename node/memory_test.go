@@ -24,7 +24,6 @@ func startFull(t *testing.T, nodes, batch int, expiry time.Time) *testCluster {
 	c.replicas = 3
 	c.adjust = func(o *Options) { o.MemoryLimit, o.Settings.OutboxBytesMax = 3<<20, 0 } // a budget of half a MiB
 	c.startAll()
-	c.awaitLists()
 	records, users := make([]fsm.Record, batch), 0
 	var err error
 	eventually(t, "memory is full", func() bool {

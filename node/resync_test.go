@@ -19,7 +19,6 @@ import (
 	"headcount/fsm"
 	"headcount/internal/draft"
 	"headcount/internal/finding"
-	"headcount/node/internal/peers"
 	"headcount/node/internal/resync"
 	"headcount/node/internal/write"
 	"headcount/pg/pglocal"
@@ -361,7 +360,6 @@ func TestResyncLoadsSmallSegmentsTogether(t *testing.T) {
 	const segments = 2500
 	c := startCopiedClusterOf(t, segments)
 	n := c.nodes["n1"]
-	eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.Version060) }, func() any { return n.document.Newest() })
 	for _, step := range []int{2, 1} { // the second run has old and new titles in turns, up to the limit
 		c.execute(`INSERT INTO users SELECT 'u' || u, 's' || s, now() + interval '1 day'
 			FROM generate_series(1, $1::int, $2::int) AS s, generate_series(1, 8) AS u ON CONFLICT DO NOTHING`, segments, step)

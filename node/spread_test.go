@@ -142,7 +142,6 @@ func TestReadsAtAFollower(t *testing.T) {
 	c.upload(c.nodes["n1"], "a", 20)
 	var askers []*Node
 	for id, n := range c.nodes {
-		eventually(t, "the version is in force", func() bool { return n.peers.InForce(peers.Version060) }, func() any { return id })
 		c.count(id, "a")
 		if !n.shards.Core().Placed[0].IsOn(id) {
 			askers = append(askers, n)

@@ -4,56 +4,49 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
-	"runtime"
 	"strings"
 	"testing"
 
+	"headcount/cluster"
 	"headcount/internal/testenv/scrape"
 	"headcount/node/internal/datadir"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
 
-// A node that is away may come back as an older program.
-func TestClusterHasTheVersionOfItsOldestNode(t *testing.T) {
+func TestStatusHasTheReleasesAndVersions(t *testing.T) {
 	c := newTestCluster(t, 2, 1)
-	c.adjust = func(o *Options) { o.keepsWayBack = true }
 	c.startAll()
-	c.awaitReady()
 	n := c.nodes["n1"]
-	lowest := func() any { return n.peers.LowestVersion() }
-	eventually(t, "the version of all nodes", func() bool { return n.peers.LowestVersion() == peers.Version }, lowest)
-
+	eventually(t, "n2 is heard", func() bool { return n.peers.Alive("n2") }, func() any { return n.Status() })
 	for _, s := range n.Status().Nodes {
-		if s.Release != "v1.2-"+s.ID {
-			t.Errorf("node %s has release %q", s.ID, s.Release)
+		if s.Release != "v1.2-"+s.ID || s.Version != peers.Version {
+			t.Errorf("node %s has release %q and version %d", s.ID, s.Release, s.Version)
 		}
 	}
-	if metrics := scrape.Samples(t, n.Collect); !strings.Contains(metrics, `headcount_build_info{goversion="`+runtime.Version()+`",version="v1.2-n1"} 1`) {
+	if metrics := scrape.Samples(t, n.Collect); !strings.Contains(metrics, `version="v1.2-n1"`) {
 		t.Errorf("the metrics do not name the release:\n%s", metrics)
 	}
 
-	if err := n.SetDrained("n2", true); !errors.As(err, new(*NotApplied)) || !strings.Contains(err.Error(), "upgraded") {
-		t.Errorf("a drain while an older program may come back: %v", err)
-	}
-
 	c.stop("n2")
-	eventually(t, "version 1 while a node is away", func() bool { return n.peers.LowestVersion() == 1 }, lowest)
-	for _, s := range n.Status().Nodes {
-		if want := map[string]int{"n1": peers.Version, "n2": 0}[s.ID]; s.Version != want {
-			t.Errorf("node %s has version %d, want %d", s.ID, s.Version, want)
+	eventually(t, "n2 is missed", func() bool { return !n.peers.Alive("n2") }, func() any { return n.Status() })
+	if s := n.Status(); s.Cluster.Version != peers.Version || s.Nodes[1].Version != 0 {
+		t.Errorf("without n2, the cluster has version %d, and n2 version %d", s.Cluster.Version, s.Nodes[1].Version)
+	}
+}
+
+func TestTheSuccessorOfAClusterWithoutAPlacementKeepsItsReplicas(t *testing.T) {
+	for nodes, want := range map[int]int{1: 3, 3: 3, 5: 5} {
+		old := cluster.State{Birth: &cluster.Birth{Shards: 2}, Nodes: map[string]cluster.Node{}}
+		for i := range nodes {
+			old.Nodes[fmt.Sprint("n", i)] = cluster.Node{State: cluster.Member}
 		}
-	}
-
-	c.adjust = func(*Options) {}
-	c.start(c.addresses[1], "")
-	eventually(t, "no older program can come back", func() bool { return n.document.Stored().StoresLeaves }, lowest)
-	c.stop("n2")
-	eventually(t, "n2 is missed", func() bool { return !n.peers.Alive("n2") }, lowest)
-	if got := n.peers.LowestVersion(); got != peers.Version {
-		t.Errorf("version %d", got)
+		if got := successor(Options{Replicas: 3}, old, "new", "instance").Settings.Replicas; got != want {
+			t.Errorf("%d nodes give %d replicas, want %d", nodes, got, want)
+		}
 	}
 }
 
@@ -71,7 +64,7 @@ func TestAProgramThatCannotReadTheDocumentDoesNotJoin(t *testing.T) {
 	older := transport.New(transport.Config{Cluster: "test", Node: a.ID, Listener: listener, Logger: slog.New(slog.DiscardHandler)})
 	defer older.Close()
 	older.Handle(peers.KindHello, func(context.Context, []byte) ([]byte, error) {
-		return json.Marshal(peers.Hello{ID: a.ID, Instance: datadir.NewInstance(), HTTP: a.HTTP, Peer: a.Peer, Gossip: a.Gossip, Version: peers.VersionFindings - 1})
+		return json.Marshal(peers.Hello{ID: a.ID, Instance: datadir.NewInstance(), HTTP: a.HTTP, Peer: a.Peer, Gossip: a.Gossip, Version: peers.VersionMin - 1})
 	})
 	older.Serve()
 	if err := c.admit("n1", a.ID, a.Peer); !errors.As(err, new(*Refused)) || !strings.Contains(err.Error(), "upgrade it first") {

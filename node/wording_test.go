@@ -3,15 +3,15 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	"github.com/hashicorp/go-msgpack/v2/codec"
+
 	"headcount/internal/errcode"
-	"headcount/internal/legacy"
 	"headcount/internal/testenv/scrape"
 	"headcount/internal/wait"
 	"headcount/node/internal/fault"
@@ -48,18 +48,16 @@ func TestAReadAtAnotherNodeGoesByTheKindOfAnError(t *testing.T) {
 	if err != nil {
 		t.Errorf("the shard has changed during the first attempt: %v", err)
 	}
-	for _, kind := range []errcode.PeerKind{errcode.PeerBusy, errcode.PeerInFlux} {
-		words := legacy.PeerText(kind, otherWords)
-		if err := lookUp(errors.New(words)); !errors.As(err, new(*Behind)) || !strings.Contains(err.Error(), "no replica of shard 0 answers") {
-			t.Errorf("another error says %q: %v", words, err)
-		}
+	if err := lookUp(errors.New(otherWords)); !errors.As(err, new(*Behind)) || !strings.Contains(err.Error(), "no replica of shard 0 answers") {
+		t.Errorf("the same words without a kind: %v", err)
 	}
 }
 
 func TestAScanAtALaggingFollowerHasAKindAndCountsAsDisturbed(t *testing.T) {
 	holders, _ := startWithEmptyNode(t, 1)
 	holder := holders[0]
-	request := fmt.Appendf(nil, `{"Index":1000000,"Follower":%q}`, holder.options.Self.ID)
+	var request []byte
+	codec.NewEncoderBytes(&request, new(codec.MsgpackHandle)).MustEncode(map[string]any{"Index": 1000000, "Follower": holder.options.Self.ID})
 	if _, err := holder.reader.Handlers()[peers.KindOverlap](t.Context(), request); fault.PeerKind(err) != errcode.PeerLagging {
 		t.Errorf("the answer is %#v", err)
 	}

@@ -57,4 +57,3 @@ func TestAReplyThatIsTooLongFailsOnlyItsRequest(t *testing.T) {
 		t.Error(err)
 	}
 }
-

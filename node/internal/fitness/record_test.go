@@ -34,7 +34,6 @@ func TestWhoIsUnfitAndHowSoon(t *testing.T) {
 		"a very slow disk":     {Signs{Sync: 3004 * ms, Delay: 60 * ms}, bothWell, 2 * time.Second, VerySlow, "disk syncs take 3s, while the other nodes measure 2ms"},
 		"busy on a slow disk":  {Signs{Sync: 500 * ms, Used: 4}, bothWell, 5 * time.Second, Slow, "disk syncs take 500ms, while the other nodes measure 2ms"},
 		"two of five are slow": {slowDisk, []Signs{slowDisk, well, well, well}, 5 * time.Second, Slow, "disk syncs take 500ms, while the other nodes measure 2ms"},
-		"among older programs": {slowDisk, []Signs{Assumed(4, false)}, 5 * time.Second, Slow, "disk syncs take 500ms"},
 		"starved": {
 			Signs{Delay: 300 * ms, Sync: 400 * ms, RoundTrip: 400 * ms, Used: 4.0 / 9},
 			bothWell,

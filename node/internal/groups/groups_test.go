@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/node/internal/datadir"
 	"headcount/raftgroup"
@@ -121,15 +120,6 @@ func TestANodeHasDataFromItsFirstEntryOn(t *testing.T) {
 	}
 	if !newCluster(t, 1)[0].HasData() {
 		t.Error("a stored document does not count as data while the group is closed")
-	}
-}
-
-func TestSnapshotsAreUpgradedByTheStoredDocument(t *testing.T) {
-	n := newNode(t, "n1")
-	for i, s := range []cluster.State{{}, {Birth: new(cluster.Birth)}, {Birth: new(cluster.Birth), Revision: 1, StoresLeaves: true}} {
-		if must(t, n.Dir.Store(&s)); n.Upgraded() != s.StoresLeaves {
-			t.Errorf("document %d: %t", i, n.Upgraded())
-		}
 	}
 }
 

@@ -72,7 +72,6 @@ type testNode struct {
 
 func (n *testNode) Report() peers.Report       { return peers.Report{} }
 func (n *testNode) Commits() map[string]uint64 { return nil }
-func (n *testNode) HasListOps() bool           { return false }
 func (n *testNode) Heard(peers.Report)         {}
 
 // newNode returns one with an empty data directory, and no group open.

@@ -87,7 +87,7 @@ func TestTheLeaderIsKnownByFreshReplies(t *testing.T) {
 func TestOneExchangeTellsBothSides(t *testing.T) {
 	n1, n2 := startPair(t)
 	n1.ask("n2")
-	if !n1.Has("n2", Version) || !n2.Has("n1", Version) {
+	if len(n1.Lacking(Version))+len(n2.Lacking(Version)) > 0 {
 		t.Errorf("n1 hears n2: %t; n2 hears n1: %t", n1.Alive("n2"), n2.Alive("n1"))
 	}
 	n2.Life.Approach(life.Stopping)

@@ -59,7 +59,6 @@ type testNode struct {
 func (n *testNode) Report() Report             { return Report{Groups: n.groups} }
 func (n *testNode) Commits() map[string]uint64 { return nil }
 func (n *testNode) Heard(Report)               {}
-func (n *testNode) HasListOps() bool           { return false }
 func (n *testNode) HasData() bool              { return n.Dir.IsUsed() }
 
 // start begins a process that does not answer yet.

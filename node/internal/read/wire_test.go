@@ -19,7 +19,7 @@ func wantUnchanged[T any](t *testing.T, sent T) {
 	if err == nil {
 		err = unmarshalPack(encoded, &got)
 	}
-	if err != nil || !isPacked(encoded) || !reflect.DeepEqual(got, sent) {
+	if err != nil || !reflect.DeepEqual(got, sent) {
 		t.Fatalf("%T: sent %+v, got %+v, %v", sent, sent, got, err)
 	}
 	if unmarshalPack(encoded[:len(encoded)/2], new(T)) == nil {
@@ -73,15 +73,5 @@ func TestDamagedPackedMessagesAreErrors(t *testing.T) {
 		if err != nil || unmarshalPack(encoded, test.into) == nil {
 			t.Errorf("%v was taken for %+v, %v", test.sent, test.into, err)
 		}
-	}
-}
-
-func TestOlderNodesReadALookup(t *testing.T) {
-	sent := userRows{nil, {{Segment: "a", Expiry: 1}}}
-	_, replies := formatsOf(usersQuery.kind, false)
-	encoded, err := replies.marshal(&queryReply[userRows]{Answer: sent})
-	var got queryReply[[][]fsm.Membership]
-	if err != nil || unmarshalGob(encoded, &got) != nil || !reflect.DeepEqual(userRows(got.Answer), sent) {
-		t.Errorf("%v, %v", got, err)
 	}
 }

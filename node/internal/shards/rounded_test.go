@@ -30,16 +30,8 @@ func TestRoundedPutIsPlainUnlessRepeatsMayBeDropped(t *testing.T) {
 		state := &cluster.State{Birth: &cluster.Birth{BucketSeconds: 60}, Settings: cluster.Settings{OutboxBytesMax: 1}}
 		c.change(state)
 		r := fsm.Record{Op: fsm.OpPutRounded, Expiry: 600}
-		if sendRounded(&r, state, true); r.Op != c.op || r.Expiry != c.expiry {
+		if sendRounded(&r, state); r.Op != c.op || r.Expiry != c.expiry {
 			t.Errorf("%s: op %d until %d, want op %d until %d", name, r.Op, r.Expiry, c.op, c.expiry)
 		}
-	}
-}
-
-func TestRoundedPutIsPlainBesideOlderPrograms(t *testing.T) {
-	r := fsm.Record{Op: fsm.OpPutRounded, Expiry: 600}
-	sendRounded(&r, &cluster.State{Settings: cluster.Settings{OutboxBytesMax: 1}}, false)
-	if r.Op != fsm.OpPut || r.Expiry != 600 {
-		t.Errorf("op %d until %d, want a plain put until 600", r.Op, r.Expiry)
 	}
 }

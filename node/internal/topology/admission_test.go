@@ -18,9 +18,7 @@ func isRefusal(err error) bool { return errors.As(err, new(*fault.Refused)) }
 
 func TestWhoMayJoin(t *testing.T) {
 	type change func(*testNode, *cluster.State)
-	placed := func(_ *testNode, s *cluster.State) { placeOn(s, "n1") }
-	lists := func(n *testNode, _ *cluster.State) { n.hasListOps = true }
-	purges := func(_ *testNode, s *cluster.State) { s.Settings.PurgeWithinSeconds = 10 }
+	upgraded := func(_ *testNode, s *cluster.State) { s.Version++ }
 	grownTo := func(nodes int) change {
 		return func(_ *testNode, s *cluster.State) {
 			for i := 2; i <= nodes; i++ {
@@ -38,18 +36,11 @@ func TestWhoMayJoin(t *testing.T) {
 		"an empty node":                        {of(peers.Version), nil, ""},
 		"a node with another ID":               {peers.Hello{ID: "other"}, nil, "is other, not new"},
 		"a node with the data of a cluster":    {peers.Hello{ID: "new", Incarnation: "first"}, nil, "has the data of a cluster"},
-		"a member's ID on another disk":        {peers.Hello{ID: "n2"}, []change{grownTo(2)}, "with another data directory"},
-		"an old node, if nothing new is used":  {of(0), nil, ""},
-		"one that cannot read the shards":      {of(0), []change{lists}, older},
-		"one that can just read them":          {of(peers.VersionLists), []change{lists}, ""},
-		"one that cannot read the settings":    {of(peers.VersionPurges - 1), []change{purges}, older},
-		"one that can just read the settings":  {of(peers.VersionPurges), []change{purges}, ""},
-		"one that alone cannot prepare splits": {of(peers.VersionPlacement), []change{placed}, older},
-		"one of several that may not":          {of(peers.VersionPlacement), []change{placed, grownTo(2)}, ""},
-		"the last voter":                       {of(peers.Version), []change{grownTo(2)}, ""},
-		"a voter too many":                     {of(peers.Version), []change{grownTo(3)}, "cluster.voters_max"},
-		"the same with a placement":            {of(peers.Version), []change{grownTo(3), placed}, ""},
-		"a node too many":                      {of(peers.Version), []change{grownTo(cluster.NodesMax), placed}, "no more are allowed"},
+		"a member's ID on another disk":        {peers.Hello{ID: "n2", Version: peers.Version}, []change{grownTo(2)}, "with another data directory"},
+		"a node of the last release":           {of(peers.VersionMin), nil, ""},
+		"an older one":                         {of(peers.VersionMin - 1), nil, older},
+		"one that the cluster has left behind": {of(peers.Version), []change{upgraded}, older},
+		"a node too many":                      {of(peers.Version), []change{grownTo(cluster.NodesMax)}, "no more are allowed"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -68,10 +59,7 @@ func TestWhoMayJoin(t *testing.T) {
 			}
 			want := s.Nodes[id]
 			if c.refusal == "" {
-				want = cluster.Node{ID: id, Instance: joiner.Instance, Peer: joiner.Peer, State: cluster.Joining}
-				if s.IsPlaced() { // older programs refuse a zone
-					want.Zone = "z"
-				}
+				want = cluster.Node{ID: id, Instance: joiner.Instance, Peer: joiner.Peer, State: cluster.Joining, Zone: "z"}
 			}
 			if got := n.Document.Applied().Nodes[id]; got != want {
 				t.Errorf("the document has %+v, want %+v", got, want)

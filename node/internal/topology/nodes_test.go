@@ -67,10 +67,9 @@ var quiet = slog.New(slog.DiscardHandler)
 // testNode is n1, without the data of shards.
 type testNode struct {
 	*Topology
-	t          *testing.T
-	others     map[string]*otherNode
-	load       cluster.Load
-	hasListOps bool
+	t      *testing.T
+	others map[string]*otherNode
+	load   cluster.Load
 }
 
 func (n *testNode) Report() peers.Report       { return peers.Report{} }
@@ -79,7 +78,6 @@ func (n *testNode) Heard(peers.Report)         {}
 func (n *testNode) HasData() bool              { return n.Groups.HasData() }
 func (n *testNode) Load() (cluster.Load, bool) { return n.load, true }
 func (n *testNode) Room() cluster.Room         { return cluster.Room{Load: n.load} }
-func (n *testNode) HasListOps() bool           { return n.hasListOps }
 
 // newNode returns one with an empty data directory, whose cluster group is not open.
 func newNode(t *testing.T) *testNode {
@@ -88,7 +86,7 @@ func newNode(t *testing.T) *testNode {
 	must(t, err)
 	n, ln, fatal := &testNode{t: t, others: map[string]*otherNode{}}, listen(t), func(err error) { panic(err) }
 	o := Options{
-		Self: peers.Addresses{ID: "n1", Peer: ln.Addr().String()}, VotersMax: 3, Fatal: fatal, Logger: quiet, Shards: n,
+		Self: peers.Addresses{ID: "n1", Peer: ln.Addr().String()}, Fatal: fatal, Logger: quiet, Shards: n,
 		Dir: dir, Document: document.NewKeeper(dir), Life: new(life.Cycle), Clock: clock.New("n1", time.Second, peers.ReportFreshFor, quiet),
 	}
 	o.Peers = peers.New(peers.Options{
@@ -111,7 +109,7 @@ func newNode(t *testing.T) *testNode {
 
 // documentWith starts other nodes, and returns the document of a cluster of these and n1, without a placement.
 func (n *testNode) documentWith(others ...string) *cluster.State {
-	s := &cluster.State{Revision: 1, Birth: &cluster.Birth{Incarnation: "first", Shards: 1}, Nodes: map[string]cluster.Node{
+	s := &cluster.State{Revision: 1, Version: peers.Version, Birth: &cluster.Birth{Incarnation: "first", Shards: 1}, Nodes: map[string]cluster.Node{
 		"n1": {ID: "n1", Instance: n.Dir.Instance, Peer: n.Self.Peer, State: cluster.Member},
 	}}
 	for _, id := range others {

@@ -39,7 +39,7 @@ func TestOnlyMembersAreAReasonToSplit(t *testing.T) {
 // unless another is given; with 0 it does not answer.
 func roomOf(s *cluster.State, mebibytes int64, limits map[string]int64) func() cluster.Room {
 	budget := func(limit int64, shards int) int64 { return max(limit-int64(30*shards)<<20, 1<<20) }
-	r := cluster.Room{Limits: map[string]int64{}, InPlace: true, Budget: budget, Ceiling: func(limit int64, _ int) int64 { return 2 * limit }}
+	r := cluster.Room{Limits: map[string]int64{}, Budget: budget, Ceiling: func(limit int64, _ int) int64 { return 2 * limit }}
 	r.Load = cluster.Load{Free: map[string]int64{}, Bytes: map[int]int64{}, BudgetOf: func(id string, shards int) int64 { return budget(r.Limits[id], shards) }}
 	for number := range s.Shards {
 		r.Bytes[number] = mebibytes << 20

@@ -6,7 +6,6 @@ import (
 
 	"headcount/cluster"
 	"headcount/internal/finding"
-	"headcount/node/internal/peers"
 )
 
 func TestWhichSettingsAreWanted(t *testing.T) {
@@ -26,45 +25,26 @@ func TestWhichSettingsAreWanted(t *testing.T) {
 		purges   = settings{PurgeWithinSeconds: 10}
 		week     = settings{PurgeWithinSeconds: cluster.PurgeWithinDefault}
 	)
-	const unheard = -1
-	for name, c := range map[string]struct {
-		have, file settings
-		version    int // of the other node
-		want       settings
-	}{
-		"what every version knows":            {none, plain, unheard, plain},
-		"a file with PostgreSQL":              {none, copying, unheard, copying},
-		"no copy begins before the upgrade":   {none, copying, peers.VersionChecks - 1, none},
-		"a file without does not end copying": {copying, none, peers.Version, copying},
-		"a placement before all know it":      {none, replaces, peers.VersionPlacement - 1, none},
-		"a placement while a node is away":    {none, replaces, unheard, none},
-		"a placement once all know it":        {none, replaces, peers.VersionPlacement, replaces},
-		"no placement without replicas":       {none, unstated, peers.Version, none},
-		"unstated replicas stay":              {three, unstated, unheard, replaces},
-		"auto before all know it":             {bySize, auto, peers.VersionPreparedSplits - 1, bySize},
-		"a size before all know auto":         {former, bySize, peers.VersionPreparedSplits - 1, bySize},
-		"auto once all know it":               {former, auto, peers.VersionPreparedSplits, auto},
-		"the former default stays":            {former, leftOut, peers.Version, former},
-		"a size that is taken out":            {bySize, leftOut, peers.Version, auto},
-		"purges before all know them":         {none, purges, peers.VersionPurges - 1, none},
-		"purges once all know them":           {none, purges, peers.VersionPurges, purges},
-		"their default stays unstated":        {none, week, peers.Version, none},
-		"purges in use while a node is away":  {purges, week, unheard, week},
+	for name, c := range map[string]struct{ have, file, want settings }{
+		"a plain setting":                     {none, plain, plain},
+		"a file with PostgreSQL":              {none, copying, copying},
+		"a file without does not end copying": {copying, none, copying},
+		"unstated replicas stay":              {three, unstated, replaces},
+		"auto in the file":                    {former, auto, auto},
+		"a size in the file":                  {former, bySize, bySize},
+		"the former default stays":            {former, leftOut, former},
+		"a size that is taken out":            {bySize, leftOut, auto},
+		"purges":                              {none, purges, purges},
+		"their default stays unstated":        {none, week, none},
+		"back to their default":               {purges, week, week},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newNode(t)
 			s := n.documentWith("n2")
-			if c.have.Replicas > 0 {
-				placeOn(s, "n1", "n2")
-			}
-			if s.Settings = c.have; c.want == copying {
-				s.Version = peers.VersionChecks
-			}
+			placeOn(s, "n1", "n2")
+			s.Settings = c.have
 			must(t, n.Dir.Store(s))
-			if c.version != unheard {
-				n.hear("n2", c.version)
-			}
 			if n.TakeFile(c.file); n.wantedSettings(c.have) != c.want {
 				t.Errorf("it wants %+v", n.wantedSettings(c.have))
 			}
@@ -79,6 +59,7 @@ func TestTheLeaderReplicatesOnlyWhatChangesInItsFile(t *testing.T) {
 	t.Parallel()
 	n := newNode(t)
 	s := n.documentWith()
+	placeOn(s, "n1")
 	s.Settings = cluster.Settings{SegmentsMax: 1, HistoryPoints: 1}
 	n.lead(s)
 	must(t, n.Set(t.Context(), cluster.Setting{Key: "cluster.segments_max", In: cluster.Settings{SegmentsMax: 2}}))
