@@ -19,7 +19,7 @@ func TestCountsInTheFormatOfPrometheus(t *testing.T) {
 		"/segments/count?format=prometheus&prefix=a":      awkward,
 		"/segments/count?format=prometheus&at=1770000000": "",
 		"/audiences?format=prometheus": `headcount_audience_users{audience="fans"} 2
-headcount_audience_as_of_seconds{audience="fans"} 1.76e+09
+headcount_audience_as_of_seconds{audience="fans"} 1760000000
 headcount_audience_empty_segments{audience="fans"} 1
 `,
 	} {
