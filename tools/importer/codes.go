@@ -21,6 +21,8 @@ func hasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, problem.Status)
 }
 
+func isSegmentsFull(r client.Rejection) bool { return r.Code == errcode.SegmentsFull }
+
 // reasonFor says why the cluster has rejected an entry. The cluster's own words on an expiry name a key and an offset of
 // the request, which mean nothing in a source.
 func reasonFor(e entry, r client.Rejection) string {

@@ -3,11 +3,15 @@ package importer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"headcount/client"
 	"headcount/internal/wait"
 )
+
+var errSegmentsFull = errors.New("there is no room for one more segment: raise cluster.segments_max, or empty a segment")
 
 // post writes entries. Its result has all rejections. Several goroutines may call it.
 func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
@@ -30,6 +34,9 @@ func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult
 	m.goesOn()
 	if result.Superseded > 0 {
 		m.warnOfSuperseded(entries)
+	}
+	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
+		return result, errSegmentsFull
 	}
 	return result, nil
 }
