@@ -92,6 +92,7 @@ var gateTests = harness.Suite{
 	TestUploadsEqualAPlainMap,
 	TestAnImportUndoesNothingThatCameLater,
 	TestAnOptOutStandsWhileAQueryRuns,
+	TestReleasedCommandReplacesWithoutAnUpload,
 	TestWordingDoesNotMatterToAnImport,
 	TestWordingDoesNotMatterToAnExport,
 

@@ -35,6 +35,7 @@ func TestUpgradeDuringImports(t *testing.T) {
 	file, members := listOf(t, first, last)
 	imports := []*steppedImport{
 		s.startSteppedImport(old, "vip", file, "--replace"),
+		s.startSteppedImport(old, withoutUpload, file, "--replace"),
 		s.startSteppedImport(old, "added-by-old", file),
 		s.startSteppedImport(harness.Program, "replaced", file, "--replace"),
 		s.startSteppedImport(harness.Program, "added", file),
@@ -72,6 +73,9 @@ func TestUpgradeDuringImports(t *testing.T) {
 	workload.Verify(t, s.Nodes, result.Model, 60, s.database)
 }
 
+// withoutUpload is the title of the import whose proxy blocks uploads.
+const withoutUpload = "without-upload"
+
 // steppedImport is a running import of one segment, whose bulk requests wait in a proxy until the test lets them pass.
 type steppedImport struct {
 	t       *testing.T
@@ -100,6 +104,10 @@ func (s *site) startSteppedImport(program, title string, more ...string) *steppe
 func (i *steppedImport) proxyTo(n *harness.Node) http.HandlerFunc {
 	node := forwardTo(n)
 	return func(w http.ResponseWriter, r *http.Request) {
+		if i.title == withoutUpload && strings.HasPrefix(r.URL.Path, "/uploads") {
+			http.NotFound(w, r)
+			return
+		}
 		if r.URL.Path != "/users" {
 			node.ServeHTTP(w, r)
 			return

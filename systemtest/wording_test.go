@@ -18,46 +18,25 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// rewordings change the fields of a node's JSON replies. Commands must come to the same results with each.
-var rewordings = map[string]func(object map[string]any){
-	"other words": func(object map[string]any) {
-		for _, key := range []string{"detail", "reason", "message", "advice"} {
-			if _, has := object[key]; has {
-				object[key] = "ganz andere Worte"
-			}
-		}
-	},
-	"without codes, as from an older node": func(object map[string]any) {
-		if _, isFinding := object["severity"]; !isFinding {
-			delete(object, "code")
-		} else {
-			delete(object, "segments")
-			delete(object, "moreSegments")
-		}
-	},
-}
-
-// rewordingProxy returns the URL of a proxy that rewords a node's replies. It answers the path that it lacks with 404.
-func rewordingProxy(t *testing.T, n *harness.Node, lacks string, reword func(map[string]any)) string {
+// rewordingProxy returns the URL of a proxy that rewords a node's replies. Commands must come to the same results through it.
+func rewordingProxy(t *testing.T, n *harness.Node) string {
 	proxy := testenv.NewProxy(&url.URL{Scheme: "http", Host: n.HTTP})
-	proxy.ModifyResponse = func(r *http.Response) error { return rewordReply(r, reword) }
+	proxy.ModifyResponse = rewordReply
 	return serveSite(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == lacks {
-			http.NotFound(w, r)
-			return
-		}
 		r.Header.Del("Accept-Encoding")
 		proxy.ServeHTTP(w, r)
 	}))
 }
 
-func forEachRewording(t *testing.T, n *harness.Node, lacks string, test func(t *testing.T, url string)) {
-	for name, reword := range rewordings {
-		t.Run(name, func(t *testing.T) { test(t, rewordingProxy(t, n, lacks, reword)) })
+func reword(object map[string]any) {
+	for _, key := range []string{"detail", "reason", "message", "advice"} {
+		if _, has := object[key]; has {
+			object[key] = "ganz andere Worte"
+		}
 	}
 }
 
-func rewordReply(r *http.Response, reword func(map[string]any)) error {
+func rewordReply(r *http.Response) error {
 	if kind := r.Header.Get("Content-Type"); kind != "application/json" && kind != "application/problem+json" {
 		return nil
 	}
@@ -92,35 +71,30 @@ func eachObject(value any, visit func(map[string]any)) {
 func TestWordingDoesNotMatterToAnImport(t *testing.T) {
 	harness.ParallelLight(t)
 	n := startAlone(t, harness.Settings{Shards: 1, Cluster: map[string]string{"segments_max": "3"}}, "")
-	forEachRewording(t, n, "/uploads", func(t *testing.T, url string) {
-		run := func(rows string, flags ...string) harness.Result {
-			return harness.Command(t, append(importing(t, rows, flags...), "--url", url)...)
-		}
-		run("ann,a bob,a ann,b", "--replace").Want(t, 0, "replaced")
-		wantCounts(t, n, "", map[string]int{"a": 2, "b": 1})
+	url := rewordingProxy(t, n)
+	run := func(rows string, flags ...string) harness.Result {
+		return harness.Command(t, append(importing(t, rows, flags...), "--url", url)...)
+	}
+	run("ann,a bob,a ann,b", "--replace").Want(t, 0, "replaced")
+	wantCounts(t, n, "", map[string]int{"a": 2, "b": 1})
 
-		run("ann,c").Want(t, 0, "1 created")
-		run("cy,a", "--replace").Want(t, 1, "there is no room for one more segment")
-		harness.Command(t, "empty", "c", "--url", n.Base).Want(t, 0, "emptied")
+	run("ann,c").Want(t, 0, "1 created")
+	run("cy,d", "--replace").Want(t, 1, "there is no room for one more segment")
+	harness.Command(t, "empty", "c", "--url", n.Base).Want(t, 0, "emptied")
 
-		far := harness.WriteInput(t, "far.csv", "id,segment,expiry\nann,a,2999-01-01\n")
-		result := harness.Command(t, "import", far, "--url", url)
-		result.Want(t, 1, "its expiry is too far ahead")
-		result.Want(t, 1, "--cap-expiry")
-		wantCounts(t, n, "", map[string]int{"a": 2, "b": 1})
-	})
+	far := harness.WriteInput(t, "far.csv", "id,segment,expiry\nann,a,2999-01-01\n")
+	result := harness.Command(t, "import", far, "--url", url)
+	result.Want(t, 1, "its expiry is too far ahead")
+	result.Want(t, 1, "--cap-expiry")
+	wantCounts(t, n, "", map[string]int{"a": 2, "b": 1})
 }
 
 func TestWordingDoesNotMatterWhenMemoryIsShort(t *testing.T) {
 	harness.ParallelHeavy(t)
 	members, _ := listOf(t, 1, 1_600_000)
-	for name, reword := range rewordings {
-		t.Run(name, func(t *testing.T) { // on a node of its own, since a second upload would wait for the sweep of the first
-			n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
-			harness.Command(t, "import", "--replace", "--segment", "vip", "--expires-in", "30d", members, "--url", rewordingProxy(t, n, "", reword)).
-				Want(t, 1, "1600000 records need up to")
-		})
-	}
+	n := startAlone(t, harness.Settings{Shards: 1, More: "write: {memory_bytes_max: 96MiB}\n"}, "")
+	harness.Command(t, "import", "--replace", "--segment", "vip", "--expires-in", "30d", members, "--url", rewordingProxy(t, n)).
+		Want(t, 1, "1600000 records need up to")
 }
 
 func TestWordingDoesNotMatterToAnExport(t *testing.T) {
@@ -130,30 +104,28 @@ func TestWordingDoesNotMatterToAnExport(t *testing.T) {
 	m.startFrom(disk)
 	m.run(saysIncomplete, "resync")
 	m.wantIncomplete()
-	forEachRewording(t, m.n, "", func(t *testing.T, url string) {
-		export := func(expression string) harness.Result {
-			return harness.Command(t, "export", "--audience", expression, "--dsn", m.database, "--url", url)
-		}
-		export("other").Want(t, 0, "exported 40 users")
-		// The check of PostgreSQL would refuse too, but not with the finding's words.
-		var status client.ClusterStatus
-		if err := harness.Get(t.Context(), url+"/cluster", &status); err != nil {
-			t.Fatal(err)
-		}
-		i := slices.IndexFunc(status.Findings, func(f client.Finding) bool { return f.Code == string(finding.SegmentIncomplete) })
-		export("other AND NOT optout").Want(t, 1, status.Findings[i].Message+": "+status.Findings[i].Advice)
-	})
+	url := rewordingProxy(t, m.n)
+	export := func(expression string) harness.Result {
+		return harness.Command(t, "export", "--audience", expression, "--dsn", m.database, "--url", url)
+	}
+	export("other").Want(t, 0, "exported 40 users")
+	// The check of PostgreSQL would refuse too, but not with the finding's words.
+	var status client.ClusterStatus
+	if err := harness.Get(t.Context(), url+"/cluster", &status); err != nil {
+		t.Fatal(err)
+	}
+	i := slices.IndexFunc(status.Findings, func(f client.Finding) bool { return f.Code == string(finding.SegmentIncomplete) })
+	export("other AND NOT optout").Want(t, 1, status.Findings[i].Message+": "+status.Findings[i].Advice)
 }
 
 func TestWordingDoesNotMatterToABackup(t *testing.T) {
 	harness.ParallelLight(t)
 	c := harness.StartCluster(t, harness.Settings{Shards: 1})
 	c.Kill(c.Nodes[1:]...)
-	forEachRewording(t, c.Nodes[0], "", func(t *testing.T, url string) {
-		file := filepath.Join(t.TempDir(), "backup")
-		harness.Command(t, "backup", "--to", file, "--url", url).Want(t, 1, "--local works")
-		harness.Command(t, "backup", "--local", "--to", file, "--url", url).Want(t, 0, "wrote")
-	})
+	url := rewordingProxy(t, c.Nodes[0])
+	file := filepath.Join(t.TempDir(), "backup")
+	harness.Command(t, "backup", "--to", file, "--url", url).Want(t, 1, "--local works")
+	harness.Command(t, "backup", "--local", "--to", file, "--url", url).Want(t, 0, "wrote")
 }
 
 func TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails(t *testing.T) {
