@@ -65,13 +65,23 @@ type feedError struct {
 
 func (e *feedError) Error() string { return e.doing + ": " + e.err.Error() }
 
+// newBackoff returns the pauses after failures. Each is between three quarters and all of its bound.
+func newBackoff() backoff.BackOff {
+	return &backoff.ExponentialBackOff{
+		InitialInterval:     backoffMin * 7 / 8,
+		MaxInterval:         backoffMax * 7 / 8,
+		RandomizationFactor: 1.0 / 7,
+		Multiplier:          1.5,
+	}
+}
+
 func (s *sender) run(ctx context.Context) {
 	s.tally.sending.Store(true)
 	defer s.tally.sending.Store(false)
 	defer s.unfed.end(s.hook.Name)
 	defer s.failing.end(s.hook.Name)
 	defer func() { s.connections.CloseIdleConnections() }()
-	pauses := backoff.ExponentialBackOff{InitialInterval: backoffMin, MaxInterval: backoffMax, Multiplier: 1.5, RandomizationFactor: 0.125}
+	pauses := newBackoff()
 	for ctx.Err() == nil {
 		began := time.Now()
 		err := s.attempt(ctx)
