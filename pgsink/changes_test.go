@@ -34,7 +34,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 	mustMigrate(t, w.URL)
 	overtakes := seed%4 != 0
 	if !overtakes {
-		dropDrafts(t, w.URL)
+		forbidLargeLists(t, w.URL)
 	}
 	mayBeErased := func(id string) bool { return !overtakes || strings.HasPrefix(id, "user-1") }
 	pgtest.Exec(t, w.URL, modelFaults)

@@ -37,7 +37,7 @@
 //	migrate   keeps the schema and the layout up to date
 //	upkeep    deletes expired rows and suppressions, and erased users in drafts
 //	readback  reads everything back for a resync
-//	database, retry   time limits, errors and pauses
+//	database, retry   time limits, errors and a circuit breaker
 //
 // # Needs
 //

@@ -37,7 +37,7 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	mustMigrate(t, url)
 	overtakes := seed != 4
 	if !overtakes {
-		dropDrafts(t, url)
+		forbidLargeLists(t, url)
 	}
 	pgtest.Exec(t, url, modelFaults)
 	defer pgtest.Exec(t, url, `DROP FUNCTION fail CASCADE`)

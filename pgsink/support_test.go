@@ -13,6 +13,7 @@ import (
 
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/migrate"
 )
 
 // The tests run in parallel, but for those that let go of a port and need it again: another test's connection could take it.
@@ -36,10 +37,13 @@ func mustMigrate(t testing.TB, url string) {
 	}
 }
 
-// dropDrafts leaves a database that takes no large lists, like one whose role may not use that table.
-func dropDrafts(t testing.TB, url string) {
+// forbidLargeLists takes back the migration for large lists and makes it fail, as it does under a role that may not migrate.
+func forbidLargeLists(t testing.TB, url string) {
 	t.Helper()
-	pgtest.Exec(t, url, `DROP TABLE headcount_drafts`)
+	if err := MigrateDown(pgtest.Soon(t), url, migrate.Newest-migrate.Feed); err != nil {
+		t.Fatal(err)
+	}
+	pgtest.Exec(t, url, fmt.Sprintf(`ALTER TABLE headcount_schema ADD CHECK (version < %d)`, migrate.LargeLists))
 }
 
 func cursorOf(t *testing.T, url string, st Stream) uint64 {
