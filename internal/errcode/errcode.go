@@ -29,9 +29,8 @@ const (
 // renumber one.
 type PeerKind uint8
 
-// The kinds.
+// The kinds. 1 is not used.
 const (
-	PeerUnstated       PeerKind = 1 // all that nodes before release 0.7.0 send
 	PeerOther          PeerKind = 2
 	PeerUnknownRequest PeerKind = 3 // the node has no handler for it
 	PeerBusy           PeerKind = 4 // the node has no room for the read
