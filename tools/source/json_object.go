@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,6 +24,7 @@ const (
 type objects struct {
 	file   *File
 	unread unread
+	cutter cutter
 
 	// Of the last object.
 	pairs  [][]byte // keys and values by turns, as they are written
@@ -47,11 +47,11 @@ func (o *objects) decode(r *rawRecord, object []byte, line int) {
 
 // read returns why an object is no record, or "".
 func (o *objects) read(object []byte, r *rawRecord) (problem string) {
-	if object = bytes.Trim(object, " \t\r\n"); object[0] != '{' || !json.Valid(object) {
-		err := cmp.Or(json.Unmarshal(object, new(json.RawMessage)), errors.New("it is not a JSON object"))
+	var err error
+	o.pairs, err = o.cutter.appendPairs(o.pairs[:0], object)
+	if err != nil {
 		return fmt.Sprintf("it is not a membership (%v): write %s", err, exampleObject)
 	}
-	o.pairs = appendPairs(o.pairs[:0], object)
 	o.find()
 	if o.twice != nil {
 		return o.twice.Error()
@@ -79,28 +79,6 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 		f.Notes.warn(warnUnreadExpiry, "it has no expiry, and not all of its fields %.200q are read: if one is the expiry, name it with --columns ID,SEGMENT,EXPIRY", o.names)
 	}
 	return ""
-}
-
-// appendPairs cuts a well-formed object into its keys and values. Decoding it into a map takes several times as long, and
-// hides a key that is repeated.
-func appendPairs(pairs [][]byte, object []byte) [][]byte {
-	for i, begin, depth := 1, 1, 0; i < len(object); i++ {
-		switch c := object[i]; {
-		case c == '"':
-			for i++; object[i] != '"'; i++ {
-				if object[i] == '\\' {
-					i++
-				}
-			}
-		case depth == 0 && (c == ':' || c == ',' || c == '}' && len(pairs) > 0):
-			pairs, begin = append(pairs, bytes.TrimSpace(object[begin:i])), i+1
-		case c == '{' || c == '[':
-			depth++
-		case c == '}' || c == ']':
-			depth--
-		}
-	}
-	return pairs
 }
 
 // find finds the roles of the fields, unless they have the keys that the last object's had.

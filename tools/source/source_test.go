@@ -88,7 +88,7 @@ func TestLinesAreReadAsTheAPITakesThem(t *testing.T) {
 		{Membership: client.Membership{ID: "c", Segment: "s"}, Place: "line 4", Mark: "4"},
 		{Problem: "no expiry", Place: "line 5", Mark: "5"},
 		{Membership: client.Membership{ID: "e", Segment: "s", Expiry: 1796551200}, Place: "line 6", Mark: "6"},
-		{Problem: "after top-level value", Place: "line 7", Mark: "7"},
+		{Problem: "follows the end of the object", Place: "line 7", Mark: "7"},
 		{Problem: "not a membership", Place: "line 8", Mark: "8"},
 		{Membership: client.Membership{ID: "g", Segment: "s", Expiry: at("2026-12-06T09:00:00Z")}, Place: "line 9", Mark: "9"},
 	}
