@@ -78,7 +78,8 @@ func (b *logBridge) Accept(source string, level hclog.Level, message string, arg
 	if level >= hclog.Warn {
 		ours = b.count(message, level)
 	}
-	b.logger.Log(context.Background(), ours, message, args...)
+	// The group keeps Raft's keys, such as time, apart from those of the node's log.
+	b.logger.Log(context.Background(), ours, message, slog.Group("raft", args...))
 }
 
 // count notes a warning or an error, and returns the level at which to log it this time.

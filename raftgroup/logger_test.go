@@ -31,7 +31,7 @@ func TestTheLevelOfASingleMessage(t *testing.T) {
 		for _, level := range []string{c.want, "DEBUG"} { // the second is a repetition
 			log.Reset()
 			logger.Log(c.level, "trouble", "peer", "n2")
-			if want := "level=" + level + ` msg="raft.shard-0: trouble" peer=n2`; !strings.Contains(log.String(), want) {
+			if want := "level=" + level + ` msg="raft.shard-0: trouble" raft.peer=n2`; !strings.Contains(log.String(), want) {
 				t.Errorf("%v is logged as %q, want %q", c.level, log.String(), want)
 			}
 		}
