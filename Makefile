@@ -31,7 +31,7 @@ UNIT = $$($(GO) list ./... | grep -v '/systemtest$$')
 SLOWEST = ./systemtest ./pgsink ./internal/testenv/manual ./api ./cli ./node
 
 # The tests of bench and of the manual drive other programs, which the race detector does not see, and these packages start no goroutine.
-SEQUENTIAL = api/internal/bulk|deploy|fsm/internal/.*|internal/(config|record|testenv/(apicheck|population))|tools/(columnar|spool|workbook)
+SEQUENTIAL = api/internal/bulk|deploy|fsm/internal/.*|internal/(config|record|testenv/population)|tools/(columnar|spool|workbook)
 RACE_UNIT_full = ./node $$($(GO) list ./... | grep -Ev '^headcount/(bench|systemtest|internal/testenv/manual|$(SEQUENTIAL))$$')
 
 # What the goroutines of a running node share. The slowest begin first.
@@ -99,7 +99,7 @@ test-gate: deps ## the system tests that .ci/run runs beside the quick ones: gat
 	$(OPTIONAL)@scripts/deps.sh chromium curl ext4
 	HEADCOUNT_SYSTEMTEST_GATE=1 $(GOTEST) -count=1 -timeout 30m ./systemtest
 
-test-all: test-programs ## all tests, with default.pgo; also those with proxies, web servers, a browser, S3, older releases, and faults of networks and disks
+test-all: test-programs ## all tests, with default.pgo; also those with proxies, web servers, a browser, S3, the last release, and faults of networks and disks
 	$(GO) test -timeout 20m $(UNIT)
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
@@ -113,7 +113,7 @@ test-compose: ## docker-compose.yml, on a machine with Docker: writes, a killed 
 	@scripts/deps.sh curl
 	@scripts/test-compose.sh
 
-test-package: ## the Debian package under dpkg, as root: installing, upgrading from every release, purging
+test-package: ## the Debian package under dpkg, as root: installing, upgrading from the last release, purging
 	@scripts/test-package.sh
 
 race: $(if $(filter full,$(RACE)),test-programs,deps) ## the tests under the race detector (RACE=short: fewer packages and faults)

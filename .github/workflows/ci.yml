@@ -38,7 +38,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the checks of compatibility build earlier releases
+          fetch-depth: 0 # the checks of compatibility build the last release
           persist-credentials: false
       # The runner's user owns the checkout, and git refuses root a repository of another user.
       - run: chown -R root:root .
@@ -50,7 +50,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the package is upgraded from earlier releases
+          fetch-depth: 0 # the package is upgraded from the last release
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
