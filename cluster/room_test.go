@@ -33,8 +33,8 @@ func TestRoomForShards(t *testing.T) {
 		refusal     string
 	}{
 		{"moves make room for later splits", "------", 35, 8, nil, ""},
-		{"one node is a whole zone", "abcab", 35, 8, nil, "n3 would hold 4 of 4 shards"},
-		{"the other nodes are down", "------", 35, 8, func(_ *State, r *Room) { clear(r.Free) }, "4 of 4 shards"},
+		{"one node is a whole zone", "abcab", 35, 8, nil, "n3 would hold 8 of 8 shards"},
+		{"the other nodes are down", "------", 35, 8, func(_ *State, r *Room) { clear(r.Free) }, "8 of 8 shards"},
 		{"equal nodes", "---", 35, 2, nil, ""},
 		{"one node is smaller", "---", 35, 2, func(_ *State, r *Room) { r.Limits["n2"] = 200 << 20 }, "node n2"},
 		{"each half has every segment", "---", 35, 2, func(_ *State, r *Room) { r.Segments = 5000 }, "2 of 2 shards"},
@@ -65,6 +65,7 @@ func TestRoomForShards(t *testing.T) {
 func TestASplitWaitsForTheMovesThatMakeRoom(t *testing.T) {
 	s, r := roomOf("------", 25)
 	s.Shards = append(s.Shards, Shard{Voters: []string{"n4", "n5", "n6"}, Arriving: []string{"n6"}, Departing: []string{"n3"}})
+	r.Ceiling = func(int64, int) int64 { return 45 << 20 } // n3 holds 50 MiB until the move is over
 	if later, now := r.ForShards(s, 4), r.ForNextOf(s, 4); later != nil || now == nil {
 		t.Errorf("after the move: %v; during it: %v", later, now)
 	}

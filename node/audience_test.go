@@ -120,17 +120,18 @@ func TestReplicasOfAnOlderProgramArePassedOver(t *testing.T) {
 func TestQuestionsOfOtherNodesAreChecked(t *testing.T) {
 	holders, empty := startWithEmptyNode(t, 1)
 	for _, request := range []struct {
-		kind          transport.Kind
-		payload, want string
+		kind     transport.Kind
+		question map[string]any
+		want     string
 	}{
-		{peers.KindAudience, `{}`, "names no segment"},
-		{peers.KindAudience, `{"Question":{"Expr":"a AND"}}`, "reading the audience"},
-		{peers.KindAudience, `{"Question":{"Expr":"NOT a"}}`, "reading the audience"},
-		{peers.KindOverlap, `{"Question":{"Titles":["a"]}}`, "name 2 to 8"},
+		{peers.KindAudience, map[string]any{}, "names no segment"},
+		{peers.KindAudience, map[string]any{"Expr": "a AND"}, "reading the audience"},
+		{peers.KindAudience, map[string]any{"Expr": "NOT a"}, "reading the audience"},
+		{peers.KindOverlap, map[string]any{"Titles": []string{"a"}}, "name 2 to 8"},
 	} {
-		_, err := empty.peers.Call(t.Context(), holders[0].options.Self.ID, request.kind, []byte(request.payload))
+		_, err := empty.peers.Call(t.Context(), holders[0].options.Self.ID, request.kind, packed(map[string]any{"Question": request.question}))
 		if err == nil || !strings.Contains(err.Error(), request.want) {
-			t.Errorf("%s: %v, want %q", request.payload, err, request.want)
+			t.Errorf("%v: %v, want %q", request.question, err, request.want)
 		}
 	}
 }

@@ -304,15 +304,14 @@ func TestListAsksByBatchesAndNotBySegment(t *testing.T) {
 func TestListWaitsForItsTurn(t *testing.T) {
 	n := startForListing(t, 1, 1, 1, 1).nodes["n1"]
 	q := listing.Query{Order: listing.Order{Key: listing.ByUsers}, Limit: 1}
-	for range cap(n.reader.Listings) {
-		n.reader.Listings <- struct{}{}
+	for n.reader.Listings.TryAcquire(1) {
 	}
-	gone, cancel := context.WithCancel(t.Context())
-	cancel()
-	if _, err := n.ListSegments(gone, Read{}, q); !errors.As(err, new(*Busy)) {
+	brief, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, err := n.ListSegments(brief, Read{}, q); !errors.As(err, new(*Busy)) {
 		t.Errorf("without a place: %v", err)
 	}
-	<-n.reader.Listings
+	n.reader.Listings.Release(1)
 	for range 2 {
 		if _, err := n.ListSegments(t.Context(), Read{}, q); err != nil {
 			t.Errorf("with one place: %v", err)

@@ -53,11 +53,16 @@ func TestAReadAtAnotherNodeGoesByTheKindOfAnError(t *testing.T) {
 	}
 }
 
+// packed encodes a request of package read.
+func packed(request map[string]any) (encoded []byte) {
+	codec.NewEncoderBytes(&encoded, new(codec.MsgpackHandle)).MustEncode(request)
+	return encoded
+}
+
 func TestAScanAtALaggingFollowerHasAKindAndCountsAsDisturbed(t *testing.T) {
 	holders, _ := startWithEmptyNode(t, 1)
 	holder := holders[0]
-	var request []byte
-	codec.NewEncoderBytes(&request, new(codec.MsgpackHandle)).MustEncode(map[string]any{"Index": 1000000, "Follower": holder.options.Self.ID})
+	request := packed(map[string]any{"Index": 1000000, "Follower": holder.options.Self.ID})
 	if _, err := holder.reader.Handlers()[peers.KindOverlap](t.Context(), request); fault.PeerKind(err) != errcode.PeerLagging {
 		t.Errorf("the answer is %#v", err)
 	}

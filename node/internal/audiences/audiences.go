@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"headcount/internal/errcode"
 	"headcount/internal/finding"
 	"headcount/internal/saved"
@@ -26,7 +28,7 @@ type Service struct {
 	topology *topology.Topology
 	logger   *slog.Logger
 
-	changing chan struct{} // holds an element while this node changes a definition
+	changing *semaphore.Weighted // held while this node changes a definition
 	latest   atomic.Pointer[latest]
 	found    atomic.Pointer[[]finding.Finding] // see [Service.WatchExclusions]
 	worked   atomic.Int64                      // nanoseconds, by the passes of this node
@@ -40,7 +42,7 @@ type Service struct {
 
 // New returns a Service that answers other nodes.
 func New(reader *read.Reader, tp *topology.Topology, logger *slog.Logger) *Service {
-	sv := &Service{Env: reader.Env, reader: reader, topology: tp, logger: logger, changing: make(chan struct{}, 1)}
+	sv := &Service{Env: reader.Env, reader: reader, topology: tp, logger: logger, changing: semaphore.NewWeighted(1)}
 	sv.latest.Store(new(latest))
 	sv.Peers.Handle(peers.KindSavedCounts, sv.tellLatest)
 	return sv

@@ -19,11 +19,11 @@ func TestANodeExceedsItsBudgetOnlyWhileTheClusterGrows(t *testing.T) {
 		limit, want int64 // MiB
 	}{
 		{"at rest", cluster.State{Nodes: nodeThatIs(cluster.Member), Shards: []cluster.Shard{{}}}, 4096, 0},
-		{"a join", cluster.State{Nodes: nodeThatIs(cluster.Joining)}, 4096, 1536 / 8},
+		{"a join", cluster.State{Nodes: nodeThatIs(cluster.Joining)}, 4096, 2048 / 8},
 		{"a join of a node that has died", cluster.State{Nodes: map[string]cluster.Node{"n5": {State: cluster.Joining}}}, 4096, 0},
-		{"a split", cluster.State{Preparing: &cluster.Split{}}, 4096, 1536 / 8},
-		{"a move", cluster.State{Shards: []cluster.Shard{{Departing: []string{"n1"}}}}, 4096, 1536 / 8},
-		{"only the queues are left to borrow", cluster.State{Preparing: &cluster.Split{}}, 512, 12},
+		{"a split", cluster.State{Preparing: &cluster.Split{}}, 4096, 2048 / 8},
+		{"a move", cluster.State{Shards: []cluster.Shard{{Departing: []string{"n1"}}}}, 4096, 2048 / 8},
+		{"only the queues are left to borrow", cluster.State{Preparing: &cluster.Split{}}, 512, 16},
 		{"nothing is", cluster.State{Preparing: &cluster.Split{}}, 64, 0},
 	} {
 		if got := gd.overdraft(&shards.Core{Document: &c.document, Placed: c.document.Shards}, c.limit<<20, 2, alive); got != c.want<<20 {

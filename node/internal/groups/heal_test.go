@@ -93,7 +93,7 @@ func TestWhichShardsHealWithAnOutdatedGroup(t *testing.T) {
 		"none if the group is merely damaged": {"shard-0", ClusterName, nil, []string{"shard-0"}},
 	} {
 		n := newNode(t, "n1")
-		must(t, n.Dir.Store(&cluster.State{Revision: 1, Birth: &cluster.Birth{Shards: 2}, Shards: c.shards}))
+		must(t, n.Dir.Store(&cluster.State{Revision: 1, Birth: &cluster.Birth{Shards: 2}, Nodes: map[string]cluster.Node{"n1": {ID: "n1"}}, Shards: c.shards}))
 		must(t, n.Dir.Bar(outdated, c.outdated))
 		if must(t, n.barShardsWith(c.healing)); !slices.Equal(n.barred(), c.want) {
 			t.Errorf("%s: it bars %v", name, n.barred())

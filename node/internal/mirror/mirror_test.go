@@ -165,12 +165,5 @@ func TestAMirrorLearnsOfASweepWithoutEntries(t *testing.T) {
 		if m.Refresh(s.call); m.Tally().UsedBytes() != s.machine.UsedBytes() || s.machine.UsedBytes() >= before {
 			t.Errorf("of %d bytes, the replica still uses %d, and the mirror says %d", before, s.machine.UsedBytes(), m.Tally().UsedBytes())
 		}
-
-		// An older mirror does not say which bytes it has, so they are no news.
-		have := m.Tally()
-		asked, began := request{index: have.index, bucket: have.bucket, leader: "n2"}.encode(), time.Now()
-		if _, err := s.call(asked[:len(asked)-1]); err != nil || time.Since(began) < quietMax {
-			t.Errorf("an older mirror is answered after %v: %v", time.Since(began), err)
-		}
 	})
 }

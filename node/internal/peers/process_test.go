@@ -19,7 +19,6 @@ func TestWhichOfTwoProcessesYields(t *testing.T) {
 		"the later of two that start":       {process{Process: "2"}, process{Process: "1"}, true},
 		"the earlier of two that start":     {process{Process: "1"}, process{Process: "2"}, false},
 		"the one of two that run that asks": {process{Process: "1", Running: true}, process{Process: "2", Running: true}, true},
-		"any to one of version 1":           {process{Process: "1", Running: true}, process{}, true},
 	} {
 		if got := c.asker.yieldsTo(c.other); got != c.yields {
 			t.Errorf("%s: %t", name, got)

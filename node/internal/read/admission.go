@@ -3,25 +3,30 @@ package read
 import (
 	"context"
 	"fmt"
+
+	"golang.org/x/sync/semaphore"
 )
 
-// admission holds one element for each heavy read that is under way.
+// admission bounds the heavy reads that are under way.
 //
 // Only a replica can tell whether a scan is quick. So a full queue admits as many reads again to a reserve, from which the
 // first replica that would have to scan its whole shard refuses them.
-type admission struct{ all, reserve chan struct{} }
+type admission struct {
+	limit        int
+	all, reserve *semaphore.Weighted
+}
 
 func newAdmission(limit int) admission {
-	return admission{make(chan struct{}, limit), make(chan struct{}, limit)}
+	return admission{limit, semaphore.NewWeighted(int64(limit)), semaphore.NewWeighted(int64(limit))}
 }
 
 // admit calls read, for at most heavyTimeout, if there is room. It turns the failures that come from load into a *Busy.
 func (a admission) admit(ctx context.Context, stats *heavyStats, read func(context.Context) error) error {
-	switch full := queueFull(cap(a.all)); {
-	case tryEnter(a.all):
-		defer func() { <-a.all }()
-	case tryEnter(a.reserve):
-		defer func() { <-a.reserve }()
+	switch full := queueFull(a.limit); {
+	case a.all.TryAcquire(1):
+		defer a.all.Release(1)
+	case a.reserve.TryAcquire(1):
+		defer a.reserve.Release(1)
 		ctx = onlyQuick(ctx, full)
 	default:
 		return stats.end(full)
@@ -31,15 +36,6 @@ func (a admission) admit(ctx context.Context, stats *heavyStats, read func(conte
 	ctx, cancel := context.WithTimeout(ctx, heavyTimeout)
 	defer cancel()
 	return stats.end(read(ctx))
-}
-
-func tryEnter(places chan struct{}) bool {
-	select {
-	case places <- struct{}{}:
-		return true
-	default:
-		return false
-	}
 }
 
 // queueFull is the refusal of a read by a queue with this limit.

@@ -28,12 +28,10 @@ func (rd *Reader) ListSegments(ctx context.Context, r Freshness, q listing.Query
 	ctx, cancel := context.WithTimeout(ctx, listingTimeout)
 	defer cancel()
 	defer context.AfterFunc(rd.ctx, cancel)()
-	select {
-	case rd.Listings <- struct{}{}:
-		defer func() { <-rd.Listings }()
-	case <-ctx.Done():
+	if rd.Listings.Acquire(ctx, 1) != nil {
 		return listing.Page{}, busyf("this node is busy with other lists of segments: try again, or ask another node")
 	}
+	defer rd.Listings.Release(1)
 	all, err := steadily(rd, func() ([]SegmentCount, error) { return rd.core().unsortedCounts(least) })
 	if err != nil {
 		return listing.Page{}, err

@@ -21,6 +21,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/semaphore"
+
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/wait"
@@ -54,15 +56,15 @@ type Env struct {
 type Reader struct {
 	Env
 	Scans    *ScanQueue
-	Listings chan struct{} // holds one element for each list of segments that is being made
-	Withheld atomic.Uint64 // users whom memory has kept out of member lists
+	Listings *semaphore.Weighted // held by each list of segments that is being made
+	Withheld atomic.Uint64       // users whom memory has kept out of member lists
 
 	// Large scans that wait take no room from other reads.
 	briefRequests, longRequests fanOut
 
 	workers   *wait.Workers // ask the shards
 	scanning  openScans
-	passing   chan struct{} // holds one element while a shard is scanned for a pass
+	passing   *semaphore.Weighted // held while a shard is scanned for a pass
 	last      atomic.Pointer[core]
 	age       ageCache
 	hedges    hedgeBudget
@@ -75,8 +77,8 @@ type Reader struct {
 func New(ctx context.Context, env Env) *Reader {
 	workers := wait.NewWorkers(ctx.Done(), idleWorkersMax)
 	rd := &Reader{
-		Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: make(chan struct{}, listingsMax), ctx: ctx, workers: workers,
-		briefRequests: newFanOut(workers), longRequests: newFanOut(workers), passing: make(chan struct{}, 1),
+		Env: env, Scans: newScanQueue(runtime.GOMAXPROCS(0)), Listings: semaphore.NewWeighted(listingsMax), ctx: ctx, workers: workers,
+		briefRequests: newFanOut(workers), longRequests: newFanOut(workers), passing: semaphore.NewWeighted(1),
 	}
 	for kind, handler := range rd.Handlers() {
 		rd.Peers.Handle(kind, handler)

@@ -113,12 +113,10 @@ var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * 
 	if err != nil {
 		return shardPass{}, err
 	}
-	select {
-	case rd.passing <- struct{}{}:
-		defer func() { <-rd.passing }()
-	case <-ctx.Done():
-		return shardPass{}, ctx.Err()
+	if err := rd.passing.Acquire(ctx, 1); err != nil {
+		return shardPass{}, err
 	}
+	defer rd.passing.Release(1)
 	found, shape, err := r.Machine.Audiences(ctx, q.Now, c.Titles, c.Terms, q.Known[r.Shard])
 	return shardPass{r.Shard, r.Self, shape, found}, err
 }}
