@@ -101,7 +101,7 @@ func TestArrayFaultTellsWhatWasApplied(t *testing.T) {
 	if p.Created != 2 || p.Rejected != 1 || p.NotApplied != 0 || p.Unknown != 0 {
 		t.Errorf("counts: %v", got)
 	}
-	if want := "(at byte 90); of the 3 records before, 2 were applied"; !strings.HasPrefix(p.Detail, "record 4: the JSON is malformed") || !strings.Contains(p.Detail, want) {
+	if want := "record 4: a comma or a closing brace must follow the value (at byte 90); of the 3 records before, 2 were applied"; !strings.Contains(p.Detail, want) {
 		t.Errorf("%v, want %q", got, want)
 	}
 	if len(s.town.snapshot()) != 2 {

@@ -21,12 +21,19 @@ const (
 	afterArray          // after the closing bracket
 )
 
+// arrayDepthMax bounds the nesting inside an element.
+const arrayDepthMax = 16
+
 // The faults that end the reading of an array.
 const (
 	reasonArrayOpen  = "the body is not a JSON array"
 	reasonArrayEnds  = "the body ends inside the array: close it with a bracket"
 	reasonArrayComma = "a comma or a closing bracket must follow the element"
 	reasonArrayAfter = "there are bytes after the array: remove them"
+	reasonValue      = "the JSON is malformed: a value is expected here"
+	reasonLiteral    = "the JSON is malformed: text needs double quotes, except for true, false and null"
+	reasonNumber     = "the JSON is malformed: the number is not valid"
+	reasonDeep       = "the element is nested deeper than 16 levels"
 )
 
 // Next implements [Framer].
@@ -75,9 +82,6 @@ func (a *Array) unexpected() string {
 	}
 }
 
-// quotedBytesMax is the most that an error of package jsontext repeats of the text: one escape.
-const quotedBytesMax = len(`\uXXXX`)
-
 // element finds the end of the element at the front of the window.
 func (a *Array) element(w *Window) ([]byte, Frame, Fault) {
 	// One byte beyond the bound, so that a longer element is known as such.
@@ -87,15 +91,11 @@ func (a *Array) element(w *Window) ([]byte, Frame, Fault) {
 	if len(data) < 2*a.tried && len(data) <= record.BytesMax && w.Err == nil {
 		return nil, FrameShort, Fault{}
 	}
-	t := openTokens(data, 0)
-	v := t.next()
-	t.close()
 	s := scanner{data: data}
-	s.wellFormed(v)
-	// A fault quotes the bytes at its offset, so it waits for them: its words must not depend on how the body arrives.
-	cut := s.fault.reason == reasonCut || v.err != nil && !w.ended() && s.fault.at+quotedBytesMax > len(data)
+	s.skipValue(arrayDepthMax)
+	cut := s.failed() && s.fault.at == len(data)
 	switch {
-	case cut && len(data) > record.BytesMax, !s.failed() && v.end > record.BytesMax:
+	case cut && len(data) > record.BytesMax, !s.failed() && s.at > record.BytesMax:
 		return nil, FrameBroken, Fault{reason: ReasonRecordLong, at: w.offset()}
 	case cut && w.ended():
 		return nil, FrameBroken, Fault{reason: reasonArrayEnds, at: w.offset() + len(data)}
@@ -106,7 +106,7 @@ func (a *Array) element(w *Window) ([]byte, Frame, Fault) {
 		s.fault.at += w.offset()
 		return nil, FrameBroken, s.fault
 	}
-	w.start += v.end
+	w.start += s.at
 	a.place, a.tried = afterElement, 0
-	return s.raw(v), FrameRecord, Fault{}
+	return data[:s.at], FrameRecord, Fault{}
 }

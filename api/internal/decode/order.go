@@ -21,14 +21,16 @@ func CheckOrderKey(key []byte) (reason string) {
 }
 
 // orderValue reads a number or a string as an order value.
-func (s *scanner) orderValue(v value) uint64 {
+func (s *scanner) orderValue() uint64 {
+	start := s.at
 	var text []byte
-	if s.first(v) == '"' {
-		text = s.text(fieldOrder, v)
-	} else if s.wellFormed(v) {
-		text = s.raw(v)
+	if s.peek() == '"' {
+		text = s.text(fieldOrder)
+	} else {
+		s.skipValue(arrayDepthMax)
+		text = s.data[start:s.at]
 	}
-	order, reason := record.OrderValue(text)
-	s.fail(v.at, fieldOrder, reason)
-	return order
+	value, reason := record.OrderValue(text)
+	s.failAt(start, fieldOrder, reason) // no reason is no fault
+	return value
 }

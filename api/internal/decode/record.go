@@ -1,15 +1,11 @@
 // Package decode reads what clients send: records, the bulk bodies that frame them, the small objects of other
 // requests, and the names and numbers of URLs. A text is understood exactly, or refused with a [Fault] that names
 // the byte. Escapes in JSON are replaced in place, so a text can be read once only, and what is returned aliases it.
-//
-// Package jsontext checks the syntax and cuts a text into values (tokens.go). This package judges what they mean (scanner.go).
 package decode
 
 import (
 	"bytes"
 	"errors"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"headcount/fsm"
 	"headcount/internal/draft"
@@ -47,77 +43,77 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 	var r parsedRecord
 	s := scanner{data: data}
 	var unknown unknownKey
-	var list, secondList value // at is 0 if there is none
-	removeGiven := false
-	s.object(func(key []byte, v value) {
+	removeGiven, listAt, secondListAt := false, 0, 0
+	s.object(func(key []byte) {
 		switch string(key) {
 		case record.KeyID:
-			s.once(record.KeyID, v, r.id != nil)
-			r.idAt = v.at
-			r.id = s.name(record.KeyID, v)
+			s.once(record.KeyID, r.id != nil)
+			r.idAt = s.at
+			r.id = s.name(record.KeyID)
 		case record.KeySegment:
-			s.once(record.KeySegment, v, r.segment != nil)
-			if s.first(v) == '[' {
-				s.fail(v.at, record.KeySegment, reasonOneOnly)
+			s.once(record.KeySegment, r.segment != nil)
+			if r.segmentAt = s.at; s.peek() == '[' {
+				s.fail(record.KeySegment, reasonOneOnly)
 			}
-			r.segmentAt = v.at
-			r.segment = s.name(record.KeySegment, v)
+			r.segment = s.name(record.KeySegment)
 		case record.KeySegments:
-			if list.at == 0 {
-				list = v
+			if listAt == 0 {
+				listAt = s.at
 			} else {
-				secondList = v
+				secondListAt = s.at
 			}
-			s.wellFormed(v)
+			s.skipValue(arrayDepthMax)
 		case record.KeyExpiry:
-			s.once(record.KeyExpiry, v, r.end.Expiry != 0)
-			r.endAt = v.at
-			r.end.Expiry = s.expiry(v)
+			s.once(record.KeyExpiry, r.end.Expiry != 0)
+			r.endAt = s.at
+			r.end.Expiry = s.expiry()
 		case record.KeyLifetime:
-			s.once(record.KeyLifetime, v, r.end.Lifetime != 0)
-			r.endAt = v.at
-			r.end.Lifetime = s.lifetime(v)
+			s.once(record.KeyLifetime, r.end.Lifetime != 0)
+			r.endAt = s.at
+			r.end.Lifetime = s.lifetime()
 		case record.KeyRemove:
-			s.once(record.KeyRemove, v, removeGiven)
-			r.remove, removeGiven = s.truth(record.KeyRemove, v), true
+			s.once(record.KeyRemove, removeGiven)
+			r.remove, removeGiven = s.truth(record.KeyRemove), true
 		default:
 			if len(orderKey) > 0 && bytes.Equal(key, orderKey) {
-				s.once(fieldOrder, v, r.ordered)
-				r.order, r.ordered = s.orderValue(v), true
+				s.once(fieldOrder, r.ordered)
+				r.order, r.ordered = s.orderValue(), true
 				return
 			}
 			misspelt := misspellingOf(key)
 			if misspelt != nil && misspelt.meant == record.KeyRemove { // to ignore it would do the opposite
-				s.failUnknown(v.at, key, misspelt.advice)
+				s.failUnknown(s.at, key, misspelt.advice)
 			}
 			if unknown.misspelt == nil {
-				unknown = unknownKey{key, v.at, misspelt}
+				unknown = unknownKey{key, s.at, misspelt}
 			}
-			s.wellFormed(v)
+			s.skipValue(arrayDepthMax)
 		}
 	})
-	r.listed = list.at > 0 && r.segment == nil && !s.failed()
-	if r.listed {
-		r.segmentAt = list.at
-		s.titles(list, titles)
+	if r.listed = listAt > 0 && r.segment == nil && !s.failed(); r.listed {
+		end := s.at
+		r.segmentAt, s.at = listAt, listAt
+		s.titles(titles)
+		s.at = end
 	}
 	hasSegment := r.segment != nil || r.listed
 	complete := r.id != nil && hasSegment && (r.end != record.End{} || r.remove)
 	switch {
-	case r.listed && secondList.at > 0:
-		s.fail(secondList.at, record.KeySegments, reasonRepeated)
-	case list.at > 0 && !r.listed && !complete:
-		s.fail(list.at, record.KeySegments, record.ReasonSegmentTwice)
+	case r.listed && secondListAt > 0:
+		s.at = secondListAt
+		s.once(record.KeySegments, true)
+	case listAt > 0 && !r.listed && !complete:
+		s.failAt(listAt, record.KeySegments, record.ReasonSegmentTwice)
 	case unknown.at > 0 && !complete:
 		s.failUnknown(unknown.at, unknown.key, unknown.advice(&r))
 	case r.id == nil:
-		s.failMissing(record.KeyID)
+		s.fail(record.KeyID, reasonMissing)
 	case !hasSegment:
-		s.failMissing(record.KeySegment)
+		s.fail(record.KeySegment, reasonMissing)
 	case r.end.Twice():
-		s.fail(r.endAt, record.KeyLifetime, record.ReasonExpiryTwice)
+		s.failAt(r.endAt, record.KeyLifetime, record.ReasonExpiryTwice)
 	case len(orderKey) > 0 && !r.ordered:
-		s.failMissing(fieldOrder)
+		s.fail(fieldOrder, reasonMissing)
 	}
 	return r, s.fault
 }
@@ -126,16 +122,21 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 const fieldTitle = "a title in " + record.KeySegments
 
 // titles reads a well-formed value as an array of titles, and appends them to into, unless that is nil.
-func (s *scanner) titles(list value, into *[][]byte) {
-	s.elements(record.KeySegments, list, reasonList, func(n int, v value) {
-		if n == record.SegmentsMax {
-			s.fail(v.at, record.KeySegments, record.ReasonSegmentsMany)
+func (s *scanner) titles(into *[][]byte) {
+	if !s.take('[') {
+		s.fail(record.KeySegments, reasonList)
+	}
+	s.space()
+	for n, more := 0, !s.take(']'); more && !s.failed(); n++ {
+		if s.space(); n == record.SegmentsMax {
+			s.fail(record.KeySegments, record.ReasonSegmentsMany)
 		}
-		title := s.name(fieldTitle, v)
-		if into != nil {
+		if title := s.name(fieldTitle); into != nil {
 			*into = append(*into, title)
 		}
-	})
+		s.space()
+		more = s.take(',')
+	}
 }
 
 // BeginsList reports whether text begins an object that has a list of segments and no single segment. The list need not end
@@ -144,40 +145,33 @@ func BeginsList(text []byte) (listed bool) {
 	if bytes.IndexByte(text, '[') < 0 {
 		return false
 	}
-	t := openTokens(text, 0)
-	defer t.close()
-	if t.decoder.PeekKind() != '{' || t.bracket() != nil {
-		return false
-	}
 	s := scanner{data: text}
-	for !s.failed() && t.more() {
-		key, v := t.member()
-		if key.err != nil {
+	s.space()
+	for more := s.take('{'); more && !s.failed(); more = s.take(',') {
+		s.space()
+		start := s.at
+		if s.skipKey(); s.failed() {
 			break
 		}
-		switch {
-		case isKey(s.raw(key), record.KeySegment):
-			return false
-		case isKey(s.raw(key), record.KeySegments):
-			listed = listed || s.first(v) == '['
+		key := scanner{data: text[start:s.at]}
+		if bytes.IndexByte(key.data, '\\') >= 0 {
+			key.data = bytes.Clone(key.data)
 		}
-		s.wellFormed(v)
+		switch string(key.text("")) {
+		case record.KeySegment:
+			return false
+		case record.KeySegments:
+			listed = listed || s.peek() == '['
+		}
+		s.skipNext(arrayDepthMax)
 	}
 	return listed
 }
 
-// isKey reports whether a well-formed string stands for a key. It does not modify the string.
-func isKey(quoted []byte, key string) bool {
-	if bytes.IndexByte(quoted, '\\') < 0 {
-		return string(quoted[1:len(quoted)-1]) == key
-	}
-	text, err := jsontext.AppendUnquote(nil, quoted)
-	return err == nil && string(text) == key
-}
-
 // expiry reads an instant: a number, or a string in any form of package timeparse.
-func (s *scanner) expiry(v value) int64 {
-	seconds, text := s.numberOrText(record.KeyExpiry, v)
+func (s *scanner) expiry() int64 {
+	start := s.at
+	seconds, text := s.numberOrText(record.KeyExpiry)
 	var err error
 	if text == nil {
 		err = timeparse.CheckExpiry(seconds)
@@ -186,16 +180,17 @@ func (s *scanner) expiry(v value) int64 {
 	}
 	switch {
 	case errors.Is(err, timeparse.ErrLength):
-		s.fail(v.at, record.KeyExpiry, err.Error()+", or give a lifetime as expiresIn")
+		s.failAt(start, record.KeyExpiry, err.Error()+", or give a lifetime as expiresIn")
 	case err != nil:
-		s.fail(v.at, record.KeyExpiry, err.Error())
+		s.failAt(start, record.KeyExpiry, err.Error())
 	}
 	return seconds
 }
 
 // lifetime reads a length of time: a number of seconds, or a string such as "30d" or "never".
-func (s *scanner) lifetime(v value) int64 {
-	seconds, text := s.numberOrText(record.KeyLifetime, v)
+func (s *scanner) lifetime() int64 {
+	start := s.at
+	seconds, text := s.numberOrText(record.KeyLifetime)
 	if string(text) == record.NeverText {
 		return record.Forever
 	}
@@ -204,7 +199,7 @@ func (s *scanner) lifetime(v value) int64 {
 		seconds, ok = timeparse.ParseLength(string(text))
 	}
 	if !ok {
-		s.fail(v.at, record.KeyLifetime, record.ReasonLifetime)
+		s.failAt(start, record.KeyLifetime, record.ReasonLifetime)
 	}
 	return seconds
 }

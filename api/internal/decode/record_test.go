@@ -15,9 +15,10 @@ import (
 	"headcount/internal/testenv/corpus"
 )
 
-// isMalformed reports whether a fault is of those that valid JSON never has.
-func isMalformed(f Fault) bool {
-	return strings.HasPrefix(f.reason, reasonMalformed) || slices.Contains([]string{reasonNoBody, reasonCut, reasonKey, reasonTrailing, reasonLeadingZero}, f.reason)
+// malformed are the reasons that are never given for valid JSON.
+var malformed = []string{
+	reasonNoBody, reasonKey, reasonColon, reasonComma, reasonTrailing, reasonUnterminated, reasonRawControl, reasonEscape,
+	reasonLeadingZero, reasonValue, reasonLiteral, reasonNumber,
 }
 
 // Whatever is accepted, encoding/json accepts with equal values. Whatever only it
@@ -61,7 +62,7 @@ func FuzzRecord(f *testing.F) {
 				(got.end.Expiry == 0) != (want[record.KeyExpiry] == nil) || isNumber && float64(got.end.Expiry) != math.Ceil(expiry) {
 				t.Fatalf("%q: %+v, want %v", data, got, want)
 			}
-		case err == nil && isMalformed(fault):
+		case err == nil && slices.Contains(malformed, fault.reason):
 			t.Fatalf("%q is refused: %s", data, fault.Text())
 		}
 		if fault.Found() && (fault.at < 0 || fault.at > len(data)) {

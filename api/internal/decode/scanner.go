@@ -2,247 +2,264 @@ package decode
 
 import (
 	"bytes"
-	"errors"
-	"io"
-	"unicode/utf8"
+	"slices"
+	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
-
+	"headcount/api/internal/rejected"
+	"headcount/internal/errcode"
 	"headcount/internal/record"
+)
+
+// Fault says what is wrong with a JSON text, and where. The zero fault is none. It
+// is a value, so that refusing a record costs no memory, except for a short copy of an unknown key.
+type Fault struct {
+	field  string // the key it is about; "" for the text as a whole
+	reason string // what to change; "" for no fault
+	at     int    // offset in bytes
+
+	isUnknownKey bool // field is the client's own text
+}
+
+// Found reports whether there is a fault.
+func (f Fault) Found() bool { return f.reason != "" }
+
+// Cause returns what a record with this fault is rejected for.
+func (f Fault) Cause() rejected.Cause {
+	if f.isUnknownKey {
+		return rejected.Malformed
+	}
+	switch f.field {
+	case record.KeyID:
+		return rejected.ID
+	case record.KeySegment, record.KeySegments, fieldTitle:
+		return rejected.Segment
+	case record.KeyExpiry, record.KeyLifetime:
+		return rejected.Expiry
+	case fieldOrder:
+		return rejected.Order
+	}
+	return rejected.Malformed
+}
+
+// Code returns the code with which a record is rejected for this fault.
+func (f Fault) Code() errcode.Code {
+	switch f.reason {
+	case record.ReasonExpiryFar, record.ReasonMilliseconds, record.ReasonLifetimeFar:
+		return errcode.ExpiryTooFar
+	}
+	return f.Cause().Code()
+}
+
+// isSentence reports whether the reason stands by itself, and does not go on after the name of a field.
+func (f Fault) isSentence() bool {
+	return slices.Contains([]string{reasonUnterminated, reasonRawControl, reasonEscape, reasonSurrogate, reasonUTF8}, f.reason)
+}
+
+// Text gives the fault in words; bytes are counted from 1.
+func (f Fault) Text() string {
+	text := make([]byte, 0, 128)
+	if f.isUnknownKey {
+		text = append(text, "unknown key "+Quote(f.field)+": "...)
+	} else if f.field != "" {
+		text = append(text, f.field...)
+		if f.isSentence() {
+			text = append(text, ':')
+		}
+		text = append(text, ' ')
+	}
+	text = append(text, f.reason...)
+	text = append(text, " (at byte "...)
+	return string(append(strconv.AppendInt(text, int64(f.at)+1, 10), ')'))
+}
+
+// The reasons for which a JSON text is refused.
+const (
+	reasonNoBody       = "the body is empty: send one JSON object"
+	reasonBOM          = "the text begins with a byte order mark: send UTF-8 without one"
+	reasonObject       = "this is not a JSON object: send one in braces"
+	reasonKey          = "a key in double quotes is expected here"
+	reasonColon        = "a colon must follow the key"
+	reasonComma        = "a comma or a closing brace must follow the value"
+	reasonTrailing     = "there are bytes after the object: send one object, a JSON array, or one object on each line as application/x-ndjson (with curl, use --data-binary: -d removes the line ends)"
+	reasonString       = "must be a string in double quotes"
+	reasonUnterminated = "the string does not end: close it with a double quote"
+	reasonRawControl   = "there is a raw control character in a string: remove or escape it"
+	reasonEscape       = `there is an unknown escape: use \" \\ \/ \b \f \n \r \t or \uXXXX`
+	reasonSurrogate    = "there is half a surrogate pair: escape a character beyond U+FFFF as two halves"
+	reasonUTF8         = "there is invalid UTF-8: send UTF-8"
+	reasonSeconds      = "must be a number of seconds, or a string"
+	reasonTruth        = "must be true or false"
+	reasonNull         = "must not be null: leave the key out"
+	reasonLeadingZero  = "must not begin with a zero"
+	reasonNegative     = "must not be negative"
+	reasonRange        = "does not fit 64 bits: Unix seconds have 10 digits"
+	reasonRepeated     = "is given twice: give it once"
+	reasonMissing      = "is missing: add it"
 )
 
 var byteOrderMark = []byte("\xef\xbb\xbf")
 
-// scanner judges the values of a JSON text, and keeps the first fault. What its methods return after a fault means nothing.
+// scanner reads a JSON text from front to back and keeps the first fault. What its
+// methods return after a fault means nothing.
 //
-// It owns data: escapes in strings are replaced in place, so what it returns aliases data, and a text can be read once only.
+// It owns data: escapes in strings are replaced in place, so what it returns aliases
+// data, and a text can be read once only.
 type scanner struct {
 	data  []byte
+	at    int
 	fault Fault
 }
 
-// fail notes a fault at an offset. The reason "" is no fault.
-func (s *scanner) fail(at int, field, reason string) {
-	if !s.failed() {
+func (s *scanner) fail(field, reason string) { s.failAt(s.at, field, reason) }
+
+func (s *scanner) failAt(at int, field, reason string) {
+	if !s.fault.Found() {
 		s.fault = Fault{field: field, reason: reason, at: at}
 	}
 }
 
-// failSentence is fail for a reason that stands by itself.
-func (s *scanner) failSentence(at int, field, reason string) {
-	if !s.failed() {
-		s.fault = Fault{field: field, reason: reason, at: at, isSentence: true}
-	}
-}
-
-// failSyntax notes an error of [tokens].
-func (s *scanner) failSyntax(field string, err error) {
-	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok && syntax.Err != io.ErrUnexpectedEOF {
-		s.failSentence(int(syntax.ByteOffset), field, reasonMalformed+syntax.Err.Error())
-		return
-	}
-	s.failSentence(len(s.data), field, reasonCut)
-}
-
-// failMissing notes that the object lacks a key.
-func (s *scanner) failMissing(field string) { s.fail(len(s.data), field, reasonMissing) }
-
 func (s *scanner) failed() bool { return s.fault.Found() }
 
-// raw returns a value as it is written.
-func (s *scanner) raw(v value) []byte { return s.data[v.at:v.end:v.end] }
-
-// first returns the byte that tells a value's kind, or 0 at the end of the text.
-func (s *scanner) first(v value) byte {
-	if v.at == v.end {
-		return 0
-	}
-	return s.data[v.at]
-}
-
-// object reads the text, which must be one object. It calls member with each key and its value, which may be malformed: member
-// must pass it to a method that judges it, if only to [scanner.wellFormed].
-func (s *scanner) object(member func(key []byte, v value)) {
-	start := skipSpace(s.data, 0)
-	if start == len(s.data) || s.data[start] != '{' {
-		s.fail(start, "", whyNoObject(s.data[start:]))
-		return
-	}
-	t := openTokens(s.data, start)
-	defer t.close()
-	err := t.bracket()
-	for isFirst := true; err == nil && t.more(); isFirst = false {
-		key, v := t.member()
-		if key.err != nil {
-			s.failKey(key, isFirst)
-			return
-		}
-		member(s.text("", key), v)
-		if s.failed() {
-			return
-		}
-	}
-	if err == nil {
-		err = t.bracket()
-	}
-	if err != nil {
-		s.failSyntax("", err)
-	} else if end := skipSpace(s.data, t.offset()); end < len(s.data) {
-		s.fail(end, "", reasonTrailing)
+// space skips the whitespace of JSON.
+func (s *scanner) space() {
+	for s.at < len(s.data) && isSpace(s.data[s.at]) {
+		s.at++
 	}
 }
 
-// failKey notes a malformed key. Keys without double quotes, as a shell leaves them, and a comma before the closing brace are
-// common, and the library's error does not say what to change.
-func (s *scanner) failKey(key value, isFirst bool) {
-	hasComma := s.first(key) == ','
-	if hasComma && !isFirst {
-		key.at = skipSpace(s.data, key.at+1)
+func isSpace(b byte) bool { return b == ' ' || b == '\n' || b == '\r' || b == '\t' }
+
+// peek returns the byte at the scanner, or 0 at the end. A NUL byte begins nothing
+// in JSON, so the two need not be told apart.
+func (s *scanner) peek() byte {
+	if s.at < len(s.data) {
+		return s.data[s.at]
 	}
-	if (isFirst || hasComma) && key.at < key.end && s.first(key) != '"' {
-		s.fail(key.at, "", reasonKey)
-		return
-	}
-	s.failSyntax("", key.err)
+	return 0
 }
 
-func whyNoObject(text []byte) (reason string) {
-	switch {
-	case len(text) == 0:
-		return reasonNoBody
-	case bytes.HasPrefix(text, byteOrderMark):
-		return reasonBOM
+// take steps over b if it is at the scanner.
+func (s *scanner) take(b byte) bool {
+	if s.peek() != b {
+		return false
 	}
-	return reasonObject
-}
-
-// elements calls element with the number and the value of each element of an array. notArray refuses any other value.
-func (s *scanner) elements(field string, array value, notArray string, element func(n int, v value)) {
-	if s.first(array) != '[' {
-		s.fail(array.at, field, notArray)
-	}
-	if s.failed() {
-		return
-	}
-	if array.err != nil {
-		s.failSyntax("", array.err)
-		return
-	}
-	t := openTokens(s.data, array.at)
-	defer t.close()
-	_ = t.bracket() // the array is well-formed
-	for n := 0; !s.failed() && t.more(); n++ {
-		element(n, t.next())
-	}
-}
-
-// wellFormed checks a value whose meaning does not matter yet. It judges neither UTF-8 nor surrogates.
-func (s *scanner) wellFormed(v value) bool {
-	switch {
-	case v.err != nil:
-		s.failSyntax("", v.err)
-	case v.end == len(s.data) && isDigit(s.data[v.end-1]): // more digits might have followed
-		s.failSyntax("", io.ErrUnexpectedEOF)
-	default:
-		if at := tooDeepAt(s.raw(v)); at >= 0 {
-			s.fail(v.at+at, "", reasonDeep)
-		}
-	}
-	return !s.failed()
-}
-
-// once fails if the field of a value was seen before.
-func (s *scanner) once(field string, v value, seen bool) {
-	if seen {
-		s.fail(v.at, field, reasonRepeated)
-	}
-}
-
-// text reads a string.
-func (s *scanner) text(field string, v value) []byte {
-	if s.first(v) != '"' {
-		s.fail(v.at, field, reasonString)
-		return nil
-	}
-	if v.err != nil {
-		s.failSyntax(field, v.err)
-		return nil
-	}
-	inside := s.data[v.at+1 : v.end-1 : v.end-1]
-	if isPlain(inside) {
-		return inside
-	}
-	if !utf8.Valid(inside) {
-		s.failSentence(v.at+1, field, reasonUTF8)
-		return nil
-	}
-	text, ok := unescape(s.raw(v))
-	if !ok {
-		s.failSentence(v.at+1, field, reasonSurrogate)
-	}
-	return text
-}
-
-// isPlain reports whether the inside of a string is ASCII without escapes, as nearly all keys and names are.
-func isPlain(inside []byte) bool {
-	for _, b := range inside {
-		if b >= utf8.RuneSelf || b == '\\' {
-			return false
-		}
-	}
+	s.at++
 	return true
 }
 
-// name reads a string that is a user ID or a segment title.
-func (s *scanner) name(field string, v value) []byte {
-	name := s.text(field, v)
-	if reason := record.CheckName(name); reason != "" {
-		s.fail(v.at, field, reason)
+// object reads one object, and whitespace around it, to the end of the text. It
+// calls value with each key and the scanner at the key's value.
+func (s *scanner) object(value func(key []byte)) {
+	s.space()
+	if !s.take('{') {
+		s.failObject()
+		return
 	}
-	return name
+	s.space()
+	for more := !s.take('}'); more && !s.failed(); {
+		s.space()
+		if s.peek() != '"' {
+			s.fail("", reasonKey)
+			return
+		}
+		key := s.text("")
+		s.space()
+		if !s.take(':') {
+			s.fail("", reasonColon)
+			return
+		}
+		s.space()
+		value(key)
+		if s.failed() {
+			return
+		}
+		s.space()
+		more = s.take(',')
+		if !more && !s.take('}') {
+			s.fail("", reasonComma)
+		}
+	}
+	s.space()
+	if s.at < len(s.data) {
+		s.fail("", reasonTrailing)
+	}
+}
+
+func (s *scanner) failObject() {
+	switch {
+	case s.at == len(s.data):
+		s.fail("", reasonNoBody)
+	case bytes.HasPrefix(s.data[s.at:], byteOrderMark):
+		s.fail("", reasonBOM)
+	default:
+		s.fail("", reasonObject)
+	}
+}
+
+// once notes that field is being read, and fails if it was before.
+func (s *scanner) once(field string, seen bool) {
+	if seen {
+		s.fail(field, reasonRepeated)
+	}
+}
+
+// name reads a string that is a user ID or a segment title.
+func (s *scanner) name(field string) []byte {
+	start := s.at
+	value := s.text(field)
+	if s.failed() {
+		return nil
+	}
+	if reason := record.CheckName(value); reason != "" {
+		s.at = start
+		s.fail(field, reason)
+		return nil
+	}
+	return value
 }
 
 // truth reads true or false.
-func (s *scanner) truth(field string, v value) bool {
-	if s.first(v) != 't' && s.first(v) != 'f' {
-		s.fail(v.at, field, reasonTruth)
+func (s *scanner) truth(field string) bool {
+	first := s.peek()
+	if first != 't' && first != 'f' {
+		s.fail(field, reasonTruth)
 	}
-	return s.wellFormed(v) && s.first(v) == 't'
+	s.skipValue(0)
+	return first == 't'
 }
 
 // numberOrText reads a string, or a number of seconds, which it rounds up. text is nil for a number.
-func (s *scanner) numberOrText(field string, v value) (seconds int64, text []byte) {
-	switch first := s.first(v); {
+func (s *scanner) numberOrText(field string) (seconds int64, text []byte) {
+	start := s.at
+	switch first := s.peek(); {
 	case first == '"':
-		return 0, s.text(field, v)
-	case first == '0' && v.at+1 < len(s.data) && isDigit(s.data[v.at+1]):
-		s.fail(v.at, field, reasonLeadingZero)
+		return 0, s.text(field)
 	case isDigit(first):
-		return s.seconds(field, v), nil
 	case first == '-':
-		s.fail(v.at, field, reasonNegative)
-	case bytes.HasPrefix(s.raw(v), []byte("null")):
-		s.fail(v.at, field, reasonNull)
+		s.fail(field, reasonNegative)
+	case bytes.HasPrefix(s.data[start:], []byte("null")):
+		s.fail(field, reasonNull)
 	default:
-		s.fail(v.at, field, reasonSeconds)
+		s.fail(field, reasonSeconds)
 	}
-	return 0, nil
-}
-
-// seconds reads a value that begins with a digit, and rounds it up. It allocates nothing for whole seconds.
-func (s *scanner) seconds(field string, v value) int64 {
-	if whole, rest, ok := CutNumber(s.raw(v), wholeSecondsMax); ok && len(rest) == 0 {
-		return int64(whole)
+	for ; isDigit(s.peek()); s.at++ {
+		seconds = seconds*10 + int64(s.peek()-'0')
 	}
-	if !s.wellFormed(v) {
-		return 0
+	digits, next := s.at-start, s.peek()
+	if digits > 1 && s.data[start] == '0' {
+		s.failAt(start, field, reasonLeadingZero)
 	}
-	seconds, ok := record.Seconds(string(s.raw(v)))
+	if digits <= exactDigits && next != '.' && next != 'e' && next != 'E' {
+		return seconds, nil
+	}
+	s.at = start
+	s.skipNumber()
+	seconds, ok := record.Seconds(string(s.data[start:s.at]))
 	if !ok {
-		s.fail(v.at, field, reasonRange)
+		s.failAt(start, field, reasonRange)
 	}
-	return seconds
+	return seconds, nil
 }
 
-// wholeSecondsMax is the greatest number of 18 digits, all of which fit an int64.
-const wholeSecondsMax = 1e18 - 1
+// exactDigits is how many decimal digits always fit an int64.
+const exactDigits = 18
