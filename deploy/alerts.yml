@@ -22,7 +22,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: No node reports its findings to Prometheus
-          description: All nodes are down, Prometheus cannot scrape them, or they run a release without findings.
+          description: All nodes are down, or Prometheus cannot scrape them.
           runbook: docs/MONITORING.md#alerts
 
       # It is silent while the alert above fires, and while findings of dead nodes account for all failed scrapes.

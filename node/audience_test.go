@@ -124,12 +124,12 @@ func TestQuestionsOfOtherNodesAreChecked(t *testing.T) {
 		question map[string]any
 		want     string
 	}{
-		{peers.KindAudience, map[string]any{}, "names no segment"},
+		{peers.KindAudience, nil, "names no segment"},
 		{peers.KindAudience, map[string]any{"Expr": "a AND"}, "reading the audience"},
 		{peers.KindAudience, map[string]any{"Expr": "NOT a"}, "reading the audience"},
 		{peers.KindOverlap, map[string]any{"Titles": []string{"a"}}, "name 2 to 8"},
 	} {
-		_, err := empty.peers.Call(t.Context(), holders[0].options.Self.ID, request.kind, packed(map[string]any{"Question": request.question}))
+		_, err := empty.peers.Call(t.Context(), holders[0].options.Self.ID, request.kind, question(request.question))
 		if err == nil || !strings.Contains(err.Error(), request.want) {
 			t.Errorf("%v: %v, want %q", request.question, err, request.want)
 		}
@@ -210,7 +210,7 @@ func TestABusyReplicaIsBusyThroughAnotherNode(t *testing.T) {
 	defer leave()
 	answer := holders[0].reader.Handlers()[peers.KindAudience]
 	for range 2 * 96 { // with the reserve for quick ones
-		others.Go(func() { _, _ = answer(ctx, []byte(`{"Question":{"Expr":"a"}}`)) })
+		others.Go(func() { _, _ = answer(ctx, question(map[string]any{"Expr": "a"})) })
 	}
 	awaitScans(t, holders[0], "audiences_in_progress 192")
 	_, err := empty.Audience(t.Context(), Read{}, parse(t, "a"), 0, false)

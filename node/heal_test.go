@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"headcount/node/internal/peers"
 )
 
 // A node whose data is damaged has all acknowledged writes again once a majority of the others
@@ -61,30 +59,6 @@ func TestDamagedReplicasHeal(t *testing.T) {
 			mustWrite(t, n2, put("another", "s", nextWeek))
 			c.sameEverywhere()
 		})
-	}
-}
-
-// Nodes of the first version do not know the request. Once they are upgraded, the damaged one heals.
-func TestDamagedReplicaWaitsForAnUpgrade(t *testing.T) {
-	c := newTestCluster(t, 3, 1)
-	c.startAll()
-	c.awaitVoters()
-	mustWrite(t, c.nodes["n1"], put("ann", "s", nextWeek))
-	c.stop("n3")
-	if err := os.RemoveAll(filepath.Join(c.dir, "n3", "groups", "shard-0")); err != nil {
-		t.Fatal(err)
-	}
-	for _, n := range c.nodes {
-		n.peers.Transport.Handle(peers.KindDemote, nil)
-	}
-	n3 := c.start(c.addresses[2], "")
-	wantReason(t, n3, "n1: the node runs an older release; n2: the node runs an older release")
-	for _, n := range c.nodes {
-		n.peers.Transport.Handle(peers.KindDemote, n.groups.AnswerDemotion)
-	}
-	c.awaitReady()
-	if got := c.count("n3", "s"); got != 1 {
-		t.Errorf("n3 counts %d, want 1", got)
 	}
 }
 

@@ -212,6 +212,7 @@ func TestNoChangeWithoutAMajority(t *testing.T) {
 
 func TestNodeJoinsServesAndLeaves(t *testing.T) {
 	c := newTestCluster(t, 3, 2)
+	c.replicas = 4
 	c.startAll()
 	for i := range 500 {
 		mustWrite(t, c.nodes["n1"], put(fmt.Sprint(i), "s", nextWeek))

@@ -128,7 +128,7 @@ func lagWhenAskedFirst(t *testing.T, n *Node, refusals *atomic.Int32) {
 		}
 		if request.Follower == n.options.Self.ID {
 			refusals.Add(1)
-			payload = fmt.Appendf(nil, `{"Index":1000000,"Follower":%q}`, request.Follower)
+			payload = packed(map[string]any{"Index": 1000000, "Follower": request.Follower})
 		}
 		return answer(ctx, payload)
 	})
@@ -208,7 +208,7 @@ func TestLargeQuestionsLeaveRoomForASmallOne(t *testing.T) {
 
 	answer := holder.reader.Handlers()[peers.KindAudience]
 	for range 64 { // of further nodes, which fill the rest of the room for such
-		clients.Go(func() { _, _ = answer(ctx, []byte(`{"Question":{"Expr":"large"}}`)) })
+		clients.Go(func() { _, _ = answer(ctx, question(map[string]any{"Expr": "large"})) })
 	}
 	awaitScans(t, holder, "scans_waiting 128")
 	wantOnlySmallOnes()

@@ -59,6 +59,8 @@ func packed(request map[string]any) (encoded []byte) {
 	return encoded
 }
 
+func question(fields map[string]any) []byte { return packed(map[string]any{"Question": fields}) }
+
 func TestAScanAtALaggingFollowerHasAKindAndCountsAsDisturbed(t *testing.T) {
 	holders, _ := startWithEmptyNode(t, 1)
 	holder := holders[0]

@@ -2,7 +2,6 @@ package read
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
@@ -85,18 +84,6 @@ type audienceText struct {
 	Rank    bool
 }
 
-func (q audienceOf) MarshalJSON() ([]byte, error) {
-	return json.Marshal(audienceText{q.Expr.String(), q.Now, q.At, q.Rank})
-}
-
-func (q *audienceOf) UnmarshalJSON(data []byte) error {
-	var text audienceText
-	if err := json.Unmarshal(data, &text); err != nil {
-		return err
-	}
-	return q.parse(text)
-}
-
 // CodecEncodeSelf implements [codec.Selfer].
 func (q *audienceOf) CodecEncodeSelf(e *codec.Encoder) {
 	e.MustEncode(audienceText{q.Expr.String(), q.Now, q.At, q.Rank})
@@ -106,16 +93,9 @@ func (q *audienceOf) CodecEncodeSelf(e *codec.Encoder) {
 func (q *audienceOf) CodecDecodeSelf(d *codec.Decoder) {
 	var text audienceText
 	d.MustDecode(&text)
-	if err := q.parse(text); err != nil {
-		panic(err)
-	}
-}
-
-func (q *audienceOf) parse(text audienceText) error {
 	e, err := audience.Parse(text.Expr)
 	if err != nil {
-		return fmt.Errorf("reading the audience: %w", err)
+		panic(fmt.Errorf("reading the audience: %w", err))
 	}
 	*q = audienceOf{Expr: e, Now: text.Now, At: text.At, Rank: text.Rank}
-	return nil
 }
