@@ -38,7 +38,7 @@
 //	growth         membership, growth, spread, splitlimits
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*
 //	operations     recovery, security, findings*, metrics, prometheus, kubernetes, s3
-//	releases       upgrade*, rollout
+//	releases       upgrade*, rollout; fixture* and releases (what each release has stored, in testdata/releases)
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)
 //
@@ -75,6 +75,7 @@
 //	HEADCOUNT_SYSTEMTEST_NODES   to which TestGrowAndShrink grows (5)
 //	HEADCOUNT_SYSTEMTEST_ROUNDS  of TestSplitsMovesAndKills (3), TestUploadsEqualAPlainMap (4), TestRandomChangesOfNodes (6) and TestListsOfADamagedTable (6), which take _CHAOS_SEED too, as TestSavedAudiencesEqualPlainSets does
 //	HEADCOUNT_SYSTEMTEST_PLANTED 1, or a part of a bug's name: TestPlantedBugs plants it
+//	HEADCOUNT_SYSTEMTEST_FIXTURE a release, such as 0.7.0: TestWriteFixture builds it, and writes its fixture
 //	HEADCOUNT_SYSTEMTEST_GATE    1: run only gateTests
 //	HEADCOUNT_RACE               1: build the command with the race detector
 //	CI                           if set, a test that lacks namespaces or programs fails

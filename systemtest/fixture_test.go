@@ -42,10 +42,10 @@ func fixturePath(r release) string {
 // fixtureContent is the plain model of a fixture. It follows from the requests that were sent, except for ImportState,
 // History and Cursor, which are from the release. What a release could not store is empty.
 type fixtureContent struct {
-	At      int64 // Unix seconds, when the cluster had ended
+	At         int64 // Unix seconds, when the cluster had ended
 	ShardCount int
-	Members map[string]map[string]int64 // expiries by title and ID, past ones too
-	Gone    []string                    // IDs that have lost all their memberships
+	Members    map[string]map[string]int64 // expiries by title and ID, past ones too
+	Gone       []string                    // IDs that have lost all their memberships
 
 	Suppressed map[string]bool // by ID, whether for good
 	Lifted     []string        // IDs that were suppressed
@@ -62,7 +62,7 @@ type fixtureContent struct {
 	Events    []string // like "title ID entered"
 	Delivered int      // how many of them the webhook has received
 
-	Changed map[string]string // settings, as headcount set has changed them
+	Changed  map[string]string // settings, as headcount set has changed them
 	Findings []finding.Code    // that wait to be dismissed
 	Drained  string            // a node's ID
 }
@@ -113,6 +113,7 @@ func newFixture(t *testing.T, r release) *fixture {
 	f := &fixture{t: t, release: r, database: postgres.NewDatabase(t), program: harness.Program}
 	s := harness.Settings{
 		PostgresURL:  f.database,
+		Postgres:     map[string]string{"window_bytes_max": "128KiB"}, // snapshots have the window
 		TickSchedule: "@every 2s",
 		Raft:         map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"},
 	}
@@ -159,7 +160,15 @@ func (f *fixture) setClocksBack(program string) {
 	f.program = f.Nodes[0].Program
 }
 
-// emptyDirectories leaves only the backup and the database.
+func (f *fixture) stopRunning() {
+	f.t.Helper()
+	for _, n := range f.Running() {
+		if err := n.Stop(); err != nil {
+			f.t.Fatal(err)
+		}
+	}
+}
+
 func (f *fixture) emptyDirectories(nodes ...*harness.Node) {
 	f.t.Helper()
 	for _, n := range nodes {

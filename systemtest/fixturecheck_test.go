@@ -49,9 +49,10 @@ func (f *fixture) wantWhole(rebuilt bool) {
 		f.await("the member lists", f.compareLists)
 		f.await("the watches and the feed", f.compareFeed)
 		if rebuilt {
-			f.dismiss(finding.WebhooksHeld)
+			f.releaseWebhook()
+		} else {
+			harness.Eventually(f.t, time.Minute, "the webhook", f.compareWebhook)
 		}
-		harness.Eventually(f.t, time.Minute, "the webhook", f.compareWebhook)
 	}
 	f.run("verify", "--dsn", f.database).Want(f.t, 0, " 0 different")
 }
@@ -248,7 +249,7 @@ func (f *fixture) compareFeed(n *harness.Node) error {
 // compareWebhook wants the webhook to go on from its stored position. It may repeat its last batch.
 func (f *fixture) compareWebhook() error {
 	got := eventsOf(f.webhook.Changes())
-	if f.Delivered > 0 && slices.Contains(got, f.Events[0]) {
+	if f.webhook.IsReset() || f.Delivered > 0 && slices.Contains(got, f.Events[0]) {
 		return fmt.Errorf("it has started over: %q", got)
 	}
 	for _, event := range f.Events[f.Delivered:] {
@@ -257,4 +258,19 @@ func (f *fixture) compareWebhook() error {
 		}
 	}
 	return nil
+}
+
+// releaseWebhook wants the webhook held until an operator dismisses the finding. It then begins with a reset.
+func (f *fixture) releaseWebhook() {
+	f.t.Helper()
+	if got := f.webhook.Changes(); len(got) > 0 || f.webhook.IsReset() {
+		f.t.Errorf("the webhook is not held: %v", got)
+	}
+	f.dismiss(finding.WebhooksHeld)
+	harness.Eventually(f.t, time.Minute, "the webhook's reset", func() error {
+		if !f.webhook.IsReset() {
+			return errors.New("it has got none")
+		}
+		return nil
+	})
 }

@@ -72,7 +72,14 @@ func (f *fixture) resumeImport() {
 	command := f.importCommand(harness.WriteInput(f.t, "state", f.ImportState))
 	skipped := strings.Repeat(recordOf("imported-twice", importedTitle, expiry)+"\n", records)
 	command.Stdin = strings.NewReader(skipped + recordOf(id, importedTitle, expiry) + "\n")
-	if output, err := command.CombinedOutput(); err != nil {
+	output, err := command.CombinedOutput()
+	if f.release == "0.1.0" { // it described the input in other words, so every later release has its import start over
+		if err == nil || !strings.Contains(string(output), "delete it to start from the beginning") {
+			f.t.Errorf("resuming the import: %v\n%s", err, output)
+		}
+		return
+	}
+	if err != nil {
 		f.t.Fatalf("resuming the import: %v\n%s", err, output)
 	}
 	f.note(importedTitle, expiry, id)

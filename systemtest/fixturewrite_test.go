@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -41,8 +42,14 @@ func TestWriteFixture(t *testing.T) {
 		At: time.Now().Unix(), ShardCount: 2, Members: map[string]map[string]int64{}, Suppressed: map[string]bool{},
 		Audiences: map[string]difference{}, Changed: map[string]string{},
 	}
+	archive, err := filepath.Abs(fixturePath(r))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Chdir(f.Dir) // a finding quotes the path of a data directory, so that is relative
 	for range 3 {
-		f.AddNodeAt(fixtureHost, harness.FreePorts(t, 3)).Program = f.program
+		n := f.AddNodeAt(fixtureHost, harness.FreePorts(t, 3))
+		n.Program, n.Data = f.program, n.ID
 	}
 
 	f.dir = filepath.Join(states, stoppedState)
@@ -52,15 +59,14 @@ func TestWriteFixture(t *testing.T) {
 	f.interruptImport()
 	f.changeCluster()
 	f.outrunSnapshots()
+	f.stopRunning()
+	f.Settings.Raft = map[string]string{"snapshot_bytes": "64MiB"}
+	f.startWithBothLogStores()
 	f.watch("log")
 	f.storeOnlyInTheLog("log")
 	f.awaitCopyAndWebhook()
 	f.readHistory()
-	for _, n := range f.Nodes {
-		if err := n.Stop(); err != nil {
-			t.Fatal(err)
-		}
-	}
+	f.stopRunning()
 	f.keep()
 
 	f.dir = filepath.Join(states, killedState)
@@ -68,7 +74,6 @@ func TestWriteFixture(t *testing.T) {
 	if r.since("0.2.0") {
 		f.stallReplacement()
 	}
-	f.outrunSnapshots()
 	postgres.Execute(t, f.database, `create function refuse() returns trigger language plpgsql as 'begin raise disk_full; end';
 		create trigger refuse before insert or update on headcount_cursor execute function refuse()`)
 	f.storeOnlyInTheLog("outbox")
@@ -90,7 +95,7 @@ func TestWriteFixture(t *testing.T) {
 	if r.since("0.2.0") {
 		harness.CopySparse(t, backup, f.dir)
 	}
-	harness.Pack(t, states, fixturePath(r))
+	harness.Pack(t, states, archive)
 }
 
 // startWithBothLogStores starts the nodes, of which the last keeps its log in bbolt.
@@ -112,8 +117,9 @@ func (f *fixture) startWithADamagedReplica() {
 		return
 	}
 	n := f.Nodes[1]
-	snapshot, _ := newestSnapshot(n)
-	harness.WriteText(f.t, "damaged", snapshot, "state.bin")
+	if err := os.RemoveAll(filepath.Join(n.Data, "groups", "shard-0")); err != nil {
+		f.t.Fatal(err)
+	}
 	f.startWithBothLogStores()
 	f.AwaitFinding(finding.ReplicaDamaged, n.ID)
 	f.Findings = append(f.Findings, finding.ReplicaDamaged)
@@ -238,37 +244,45 @@ func (f *fixture) snapshots() []string {
 	return found
 }
 
+// snapshotsSince returns, by the name of a shard, how many of its replicas have a snapshot that is none of these.
+func (f *fixture) snapshotsSince(before []string) map[string]int {
+	replicas := map[string]bool{}
+	for _, path := range f.snapshots() {
+		if !slices.Contains(before, path) {
+			replicas[filepath.Join(path, "..", "..")] = true
+		}
+	}
+	shards := map[string]int{}
+	for path := range replicas {
+		shards[filepath.Base(path)]++
+	}
+	return shards
+}
+
 // outrunSnapshots renews a few long IDs, which compress well, until every replica has taken a new snapshot.
 func (f *fixture) outrunSnapshots() {
 	f.t.Helper()
-	before, ids := f.snapshots(), numbered(strings.Repeat("x", 120), 0, 100)
-	expiry := max(f.inDays(30), f.Members["filler"][ids[0]])
-	harness.WaitConverging(f.t, "a new snapshot of each replica", func() error {
-		renewed := map[string]bool{}
-		for _, path := range f.snapshots() {
-			if !slices.Contains(before, path) {
-				renewed[filepath.Dir(path)] = true
-			}
-		}
-		if len(renewed) == f.ShardCount*len(f.Nodes) {
+	before, ids, expiry := f.snapshots(), numbered(strings.Repeat("x", 120), 0, 400), f.inDays(30)
+	harness.Eventually(f.t, 5*time.Minute, "a new snapshot of each replica", func() error {
+		taken := f.snapshotsSince(before)
+		if len(taken) == f.ShardCount && slices.Min(slices.Collect(maps.Values(taken))) == len(f.Nodes) {
 			return nil
 		}
-		for range 2 {
-			expiry += 60
-			f.put("filler", expiry, ids...)
-		}
-		return fmt.Errorf("%d have one", len(renewed))
+		expiry += 60
+		f.put("filler", expiry, ids...)
+		time.Sleep(harness.PollEvery)
+		return fmt.Errorf("so many have one: %v", taken)
 	})
 }
 
-// storeOnlyInTheLog is [fixture.storeEveryKind], which no snapshot of the first node's shard 0 may follow.
+// storeOnlyInTheLog is [fixture.storeEveryKind], which no snapshot may follow.
 func (f *fixture) storeOnlyInTheLog(round string) {
 	f.t.Helper()
 	before := f.snapshots()
 	f.storeEveryKind(round)
 	time.Sleep(5 * time.Second) // for two ticks, which the history records
-	if after := f.snapshots(); !slices.Equal(before, after) {
-		f.t.Logf("SNAPSHOT in %s: %d", round, len(slices.DeleteFunc(after, func(s string) bool { return slices.Contains(before, s) })))
+	if taken := f.snapshotsSince(before); len(taken) > 0 {
+		f.t.Fatalf("snapshots were taken in the round %s: %v", round, taken)
 	}
 }
 
@@ -298,20 +312,23 @@ func (f *fixture) readHistory() {
 	}
 }
 
-// stallReplacement replaces a list with one that is too large for one transaction, and stops the copy of each shard partway.
+// stallReplacement replaces a list with one that is too large for one transaction, and stops the copy of one shard partway.
 func (f *fixture) stallReplacement() {
 	f.t.Helper()
 	const (
 		title = "large"
-		size  = 21_000 // a quarter of it is more than a flush replaces
+		size  = 11_000 // shard 1 has half of it, which is more than a flush replaces
 	)
 	expiry := f.inDays(100)
 	f.put(title, expiry, numbered("u", 0, 100)...)
 	workload.VerifySettled(f.t, f.Nodes, true)
 
 	partway, flags := `index < 0`, []string{"--replace", "--from", "ndjson"}
-	if f.release.since("0.5.0") { // shard 0 has written the difference, and the others have not
-		partway, flags = `aside #>> '{jobs,0,steps}' = CASE shard WHEN 0 THEN '2' ELSE '1' END`, append(flags, "--full-speed")
+	if f.release.since("0.5.0") {
+		partway, flags = `aside #>> '{jobs,0,steps}' = '1'`, append(flags, "--full-speed")
+	}
+	if f.release.since("0.6.0") { // a later step, at which the difference is written
+		partway = `aside #>> '{jobs,0,steps}' = '2'`
 	}
 	(&site{t: f.t, database: f.database}).stall(`SELECT ` + partway + ` FROM (SELECT OLD.*) AS cursor`)
 	delete(f.Members, title)
@@ -322,8 +339,8 @@ func (f *fixture) stallReplacement() {
 	}
 	file := harness.WriteInput(f.t, "list.ndjson", records.String())
 	f.run(slices.Concat([]string{"import"}, flags, []string{file})...).Want(f.t, 0, "")
-	harness.Eventually(f.t, time.Minute, "all shards being partway", func() error {
-		return postgres.TryExecute(f.database, `SELECT 1 / (count(*) = 3)::integer FROM headcount_cursor WHERE `+partway)
+	harness.Eventually(f.t, time.Minute, "the copy being partway", func() error {
+		return postgres.TryExecute(f.database, `SELECT 1 / count(*) FROM headcount_cursor WHERE `+partway)
 	})
 }
 

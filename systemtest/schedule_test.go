@@ -53,6 +53,7 @@ var gateTests = harness.Suite{
 	TestUpgrade,
 	TestUpgradeOfDirectories,
 	TestUpgradeFromABackup,
+	TestUpgradeRecoversFromALostNode,
 
 	// Durability and progress.
 	TestLeaderKilled,

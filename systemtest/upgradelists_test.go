@@ -101,4 +101,3 @@ func wantDownload(t *testing.T, n *harness.Node, q string, want follow.Set) {
 		t.Fatalf("the download of %s from %s: %v", q, n.ID, err)
 	}
 }
-

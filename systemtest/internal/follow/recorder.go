@@ -24,6 +24,7 @@ type Recorder struct {
 
 	mu      sync.Mutex
 	changes []feed.Change
+	isReset bool
 }
 
 // StartRecorder listens until the test ends.
@@ -44,6 +45,7 @@ func StartRecorder(t testing.TB) *Recorder {
 
 func (r *Recorder) serve(w http.ResponseWriter, request *http.Request) {
 	var message struct {
+		Type string
 		Data struct{ Changes []feed.Change }
 	}
 	if err := json.NewDecoder(request.Body).Decode(&message); err != nil {
@@ -53,6 +55,7 @@ func (r *Recorder) serve(w http.ResponseWriter, request *http.Request) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.changes = append(r.changes, message.Data.Changes...)
+	r.isReset = r.isReset || message.Type == "reset"
 }
 
 // Changes returns all that it has received, repetitions included.
@@ -60,4 +63,11 @@ func (r *Recorder) Changes() []feed.Change {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.changes)
+}
+
+// IsReset reports whether it was told to list the members anew.
+func (r *Recorder) IsReset() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.isReset
 }

@@ -18,6 +18,7 @@ var olderBuilds sync.Map
 func ReleasedProgram(t testing.TB, release string) (path string) {
 	t.Helper()
 	path = filepath.Join(filepath.Dir(Program), release)
+	olderBuilds.Store(path, true)
 	if _, err := os.Stat(path); err != nil {
 		BuildIn(t, SourceOf(t, release), path)
 	}
