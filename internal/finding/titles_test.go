@@ -21,8 +21,8 @@ func TestAFindingHasTheTitlesOfItsMessage(t *testing.T) {
 		if f := c.finding; !slices.Equal(f.Segments, c.named) || f.MoreSegments != c.more {
 			t.Errorf("%s: %q, more: %t", f.Message, f.Segments, f.MoreSegments)
 		}
-		if named, more := TitlesIn(c.finding.Message); !slices.Equal(named, c.named) || more != c.more {
-			t.Errorf("%s: without its list, the message names %q, more: %t", c.finding.Message, named, more)
+		if named := titlesIn(c.finding.Message); !slices.Equal(named, c.named) {
+			t.Errorf("%s: without its list, the message names %q", c.finding.Message, named)
 		}
 	}
 }
