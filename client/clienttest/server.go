@@ -52,6 +52,7 @@ func New(t testing.TB) *Server {
 	mux.HandleFunc("GET /users/{id}", s.getUser)
 	mux.HandleFunc("GET /users/{id}/segments/{title}", s.getMembership)
 	mux.HandleFunc("POST /users/lookup", s.lookUp)
+	mux.HandleFunc("DELETE /users", s.eraseUsers)
 	mux.HandleFunc("DELETE /users/{id}", s.eraseUser)
 	mux.HandleFunc("DELETE /users/{id}/segments/{title}", s.deleteMembership)
 	mux.HandleFunc("DELETE /segments/{title}", s.emptySegment)

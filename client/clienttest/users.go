@@ -166,13 +166,34 @@ func (s *Server) user(id string) map[string]any {
 func (s *Server) eraseUser(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.erase(r.PathValue("id"))
+	s.written(w)
+	reply(w, 200, map[string]string{"status": "erased"})
+}
+
+func (s *Server) eraseUsers(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var request struct{ IDs []string }
+	if err := json.NewDecoder(r.Body).Decode(&request); err != nil || len(request.IDs) > 1000 {
+		problem(w, 400, "IDs must name 1000 users at most")
+		return
+	}
+	users := []map[string]string{}
+	for _, id := range request.IDs {
+		s.erase(id)
+		users = append(users, map[string]string{"ID": id})
+	}
+	s.written(w)
+	reply(w, 200, map[string]any{"users": users})
+}
+
+func (s *Server) erase(id string) {
 	for key := range s.mu.memberships {
-		if key.id == r.PathValue("id") {
+		if key.id == id {
 			delete(s.mu.memberships, key)
 		}
 	}
-	s.written(w)
-	reply(w, 200, map[string]string{"status": "erased"})
 }
 
 func (s *Server) deleteMembership(w http.ResponseWriter, r *http.Request) {

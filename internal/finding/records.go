@@ -73,7 +73,7 @@ func (all Records) Show(reported []Finding) []Finding {
 	for _, f := range reported {
 		switch r, kept := all.find(f); {
 		case kept && !r.Dismissed && f.Cause != "": // it had a cause of its own, which nobody has seen end
-			f = r.Finding
+			f = r.withStoredTitles()
 		case f.Cause != "" && !Has(reported, f.Cause): // one report is older than the other
 			continue
 		case !kept:
@@ -88,7 +88,7 @@ func (all Records) Show(reported []Finding) []Finding {
 	}
 	for _, r := range all {
 		if !r.Dismissed && !r.isIn(reported) {
-			shown = append(shown, r.Finding)
+			shown = append(shown, r.withStoredTitles())
 		}
 	}
 	if Has(shown, MemoryFull) { // "before writes are refused" would contradict it

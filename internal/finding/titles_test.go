@@ -21,8 +21,9 @@ func TestAFindingHasTheTitlesOfItsMessage(t *testing.T) {
 		if f := c.finding; !slices.Equal(f.Segments, c.named) || f.MoreSegments != c.more {
 			t.Errorf("%s: %q, more: %t", f.Message, f.Segments, f.MoreSegments)
 		}
-		if named := titlesIn(c.finding.Message); !slices.Equal(named, c.named) {
-			t.Errorf("%s: without its list, the message names %q", c.finding.Message, named)
+		stored := Records{{Finding: Finding{Code: c.finding.Code, Message: c.finding.Message}}}
+		if f := stored.Show(nil)[0]; !slices.Equal(f.Segments, c.named) || f.MoreSegments != c.more {
+			t.Errorf("%s: stored without its titles, it shows %q, more: %t", f.Message, f.Segments, f.MoreSegments)
 		}
 	}
 }

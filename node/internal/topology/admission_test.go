@@ -46,6 +46,7 @@ func TestWhoMayJoin(t *testing.T) {
 			t.Parallel()
 			n := newNode(t)
 			s := n.documentWith()
+			placeOn(s, "n1")
 			for _, change := range c.changes {
 				change(n, s)
 			}

@@ -2,6 +2,7 @@ package topology
 
 import (
 	"context"
+	"slices"
 
 	"headcount/cluster"
 	"headcount/internal/wait"
@@ -23,6 +24,8 @@ func (tp *Topology) upgrade(ctx context.Context) {
 			return
 		case len(tp.Peers.Lacking(peers.Version)) == 0:
 			err = tp.Propose(ctx, cluster.Command{Upgraded: peers.Version})
+		case s.Version < peers.VersionMin && tp.group().IsLeader():
+			err = tp.yieldToServingNodes(ctx, s)
 		}
 		if err != nil {
 			tp.Logger.Debug("the cluster's document is not upgraded yet", "err", err)
@@ -32,6 +35,19 @@ func (tp *Topology) upgrade(ctx context.Context) {
 			logged = why
 		}
 	}
+}
+
+// yieldToServingNodes hands the cluster group to a node that has its shards open, if there is one. Nodes of the last release
+// serve while an older node holds the cluster's version down. They need a leader that works, also to remove that node.
+func (tp *Topology) yieldToServingNodes(ctx context.Context, s *cluster.State) error {
+	serving := slices.DeleteFunc(s.NodeIDs(), func(id string) bool {
+		r, heard := tp.Peers.Latest(id)
+		return !heard || len(r.Groups) <= 1 // every node has the cluster group
+	})
+	if len(serving) == 0 {
+		return nil
+	}
+	return tp.group().TransferLeadershipToAny(ctx, serving)
 }
 
 // adoptPlacement gives a cluster that release 0.1.0 has created a placement, in which every replica stays where it is.
