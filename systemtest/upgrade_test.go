@@ -44,15 +44,14 @@ func replaceProgram(t *testing.T, c *harness.Cluster, n *harness.Node, program s
 	wantNoneFailed(t, "writes during the restart of "+n.ID, finish())
 }
 
-// A cluster of the last release is upgraded under load, with a webhook that misses no event.
+// A cluster of the last release is upgraded under load, with a webhook that misses no write of the restarts.
 func TestUpgrade(t *testing.T) {
 	old := lastRelease.program(t)
 	database, receiver := postgres.NewDatabase(t), follow.StartReceiver(t, "127.0.0.1", 1)
 	c := startReleased(t, old, harness.Settings{PostgresURL: database, More: follow.Allowed + receiver.Section})
-	watched := workload.Segments[0]
-	follow.Watch(t, c.Nodes[0], watched)
+	follow.Watch(t, c.Nodes[0], workload.ProbedTitle)
 	upgradeUnderLoad(t, c, old, workload.Model{})
-	harness.Eventually(t, time.Minute, "the webhook", func() error { return receiver.Compare(t.Context(), c.Nodes[0], watched) })
+	harness.Eventually(t, time.Minute, "the webhook", func() error { return receiver.Compare(t.Context(), c.Nodes[0], workload.ProbedTitle) })
 }
 
 // The same for a cluster that 0.1.0 has created, and which the last release has left without a placement. The clocks are

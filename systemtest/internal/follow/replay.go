@@ -41,7 +41,7 @@ func newReplay(faults ...string) *Replay {
 func (r *Replay) apply(c feed.Change) (back int, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	c.EventID, c.UserID = cmp.Or(c.EventID, c.Event), cmp.Or(c.UserID, c.User) // the command and release 0.4.0 leave them out
+	c.EventID, c.UserID = cmp.Or(c.EventID, c.Event), cmp.Or(c.UserID, c.User) // the command leaves them out
 	at, _ := slices.BinarySearchFunc(r.events, c.Event, func(e feed.Change, id string) int { return strings.Compare(e.Event, id) })
 	if at < len(r.events) {
 		if r.events[at] != c {

@@ -21,10 +21,13 @@ const probeEvery = 40 * time.Millisecond
 // Requests makes the request of a probe that has a number.
 type Requests func(number int) harness.Request
 
+// ProbedTitle is the segment of [WritesTo].
+const ProbedTitle = Unmodelled + "probe"
+
 // WritesTo writes new users, whom the model leaves out, to the nodes in turn.
 func WritesTo(nodes ...*harness.Node) Requests {
 	return func(number int) harness.Request {
-		return PostOf(nodes[number%len(nodes)], Lasting(Unmodelled+rand.Text(), Unmodelled+"probe"))
+		return PostOf(nodes[number%len(nodes)], Lasting(Unmodelled+rand.Text(), ProbedTitle))
 	}
 }
 
