@@ -3,7 +3,6 @@
 package follow
 
 import (
-	"cmp"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -71,7 +70,6 @@ func (c *CRM) serve(w http.ResponseWriter, request *http.Request) {
 		return
 	}
 	for _, e := range message.Data.Changes {
-		e.EventID, e.UserID = cmp.Or(e.EventID, e.Event), cmp.Or(e.UserID, e.User) // release 0.4.0 leaves them out
 		if e.EventID <= c.last {
 			continue
 		}

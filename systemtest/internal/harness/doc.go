@@ -8,7 +8,8 @@
 //   - Take a turn: [ParallelLight], [ParallelHeavy].
 //   - Start nodes: [StartCluster], [StartOneNode], or [NewCluster] and [Cluster.Start]; [StartDev]; [StartNginx],
 //     [StartHAProxy].
-//   - Run other builds: [ReleasedProgram], [BuildWithClock], [BuildWithFailpoints].
+//   - Run other builds: [ReleasedProgram], [BuildWithClock], [BuildWithFailpoints], [CommandOf].
+//   - Keep data directories in a file: [Pack], [Unpack].
 //   - Ask: [Command], [Send], [WantReply], [GetCluster], [GetCount], [GetMemberships], [FindingsOf].
 //   - Cause faults: [Cluster.Kill], [Cluster.Pause], [SetClock], [Trap], [StartWired] and [WiredCluster.CutLink],
 //     [InNamespaces].
