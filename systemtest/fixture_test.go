@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"headcount/client"
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
@@ -269,14 +268,4 @@ func (f *fixture) changeWatched(round string) {
 func (f *fixture) postInOrder(id, change string, order int) string {
 	f.t.Helper()
 	return f.send(http.MethodPost, "/users?order_by=sequence", fmt.Sprintf(`{"ID":%q,"segment":%q,%s,"sequence":%d}`, id, orderedTitle, change, order))
-}
-
-func clientOf(t *testing.T, n *harness.Node) *client.Client {
-	t.Helper()
-	headcount, err := client.New(client.Options{RetriesMax: 20}, n.Base)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(headcount.Close)
-	return headcount
 }

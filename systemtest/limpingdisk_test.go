@@ -174,4 +174,3 @@ func TestLimpingDiskDuringASplit(t *testing.T) {
 	harness.WaitPlaced(t, c.Nodes, 2)
 	l.finish()
 }
-

@@ -161,4 +161,3 @@ func TestRepeatsWithinAStepCostPostgresNothing(t *testing.T) {
 	harness.Command(t, "verify", "--dsn", s.database, "--url", n.Base, "--close-gaps").Want(t, 0, "closed")
 	s.awaitFreeRepeats()
 }
-
