@@ -11,8 +11,8 @@ import (
 func TestEveryGuaranteeNamesTestsThatExist(t *testing.T) {
 	declared := map[string]bool{}
 	declaration, mention := regexp.MustCompile(`(?m)^func (Test\w+)\(`), regexp.MustCompile("`(Test\\w+)`")
-	err := fs.WalkDir(os.DirFS(".."), ".", func(name string, _ fs.DirEntry, err error) error {
-		if name == ".git" || name == "data" {
+	err := fs.WalkDir(os.DirFS(".."), ".", func(name string, entry fs.DirEntry, err error) error {
+		if (name == ".git" || name == "data") && entry.IsDir() { // in a worktree, .git is a file
 			return fs.SkipDir
 		}
 		if strings.HasSuffix(name, "_test.go") {
