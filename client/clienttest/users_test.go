@@ -18,7 +18,7 @@ func TestAUserWithAnyIDIsErased(t *testing.T) {
 	}
 	defer c.Close()
 	for _, id := range []string{"ann", "q3Z/k="} {
-		if _, err := c.Put(ctx, client.Membership{ID: id, Segment: "vip", Expiry: time.Now().Add(time.Hour).Unix()}); err != nil {
+		if _, err := c.Put(ctx, client.Membership{ID: id, Segment: "vip", Expiry: client.UnixSeconds(time.Now().Add(time.Hour).Unix())}); err != nil {
 			t.Fatal(err)
 		}
 		if written, err := c.Erase(ctx, id); err != nil || written.Status != client.Erased || server.Memberships() != 0 {
