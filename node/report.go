@@ -19,7 +19,7 @@ func (n *Node) report() peers.Report {
 	}
 	r.Tokens = r.TokensDigest
 	r.Findings = slices.Concat(r.Findings, n.health.OwnFindings())
-	r.Found, r.Resyncing, r.Copies = n.health.OwnReported(), n.resyncs.IsLoading(), n.options.Settings.OutboxBytesMax > 0
+	r.Observed, r.Resyncing, r.Copies = n.health.OwnReported(), n.resyncs.IsLoading(), n.options.Settings.OutboxBytesMax > 0
 	reasons, warnings := n.health.Assess()
 	r.NotReady, r.Warnings = reasons, slices.Concat(r.Warnings, warningsOf(r.Findings), warnings)
 	if n.life.State().Exit >= life.Retiring {

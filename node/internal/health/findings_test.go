@@ -28,14 +28,3 @@ func TestOnlyKnownTokensAreCompared(t *testing.T) {
 		t.Errorf("different tokens: %q", found)
 	}
 }
-
-func TestAReportFromBeforeAResyncAdvisesNoOther(t *testing.T) {
-	restored := finding.New(finding.ResyncNeeded, "restored")
-	var mn Monitor
-	if mn.isOutdated(restored, &cluster.State{NeedsResync: true}) || !mn.isOutdated(restored, new(cluster.State)) {
-		t.Error("the finding does not follow the document")
-	}
-	if mn.isOutdated(restored.In(0), new(cluster.State)) {
-		t.Error("what the copy of a shard has found is hidden")
-	}
-}

@@ -60,7 +60,7 @@ type Monitor struct {
 
 	latest    atomic.Pointer[reading]           // so that neither a report nor a write waits for a measurement
 	overdue   atomic.Pointer[[]finding.Finding] // see [Monitor.WatchSetAside]
-	found     atomic.Pointer[[]finding.Finding] // see [Monitor.WatchFindings]
+	found     atomic.Pointer[peers.Observed]    // see [Monitor.WatchFindings]
 	wasReady  atomic.Bool                       // see [readinessView]
 	hasServed atomic.Bool
 

@@ -1,6 +1,7 @@
 package peers
 
 import (
+	"slices"
 	"time"
 
 	"headcount/cluster"
@@ -20,6 +21,7 @@ type Report struct {
 	clock.Report
 	Ancestry
 	Notices
+	Observed
 	Node     string                 `json:"node"`
 	Instance string                 `json:"instance"`
 	Version  int                    `json:"version,omitempty"` // of the protocol
@@ -52,9 +54,6 @@ type Report struct {
 	DiskRoom   *DiskRoom          `json:"diskRoom,omitempty"`
 	Fitness    Fitness            `json:"fitness,omitzero"`
 
-	// Found is what this node has found wrong for long enough.
-	Found []finding.Finding `json:"found,omitempty"`
-
 	Resyncing bool `json:"resyncing,omitempty"` // it is making the cluster equal to PostgreSQL: refuse writes
 	Copies    bool `json:"copies,omitempty"`    // it has a PostgreSQL URL
 
@@ -62,6 +61,21 @@ type Report struct {
 
 	Shortage pgurl.Shortage `json:"shortage,omitempty"` // of its connections to PostgreSQL
 	Tokens   string         `json:"tokens,omitempty"`   // [Notices.TokensDigest], which only other nodes are told
+}
+
+// Observed is what a node has found wrong for long enough.
+type Observed struct {
+	Found []finding.Finding `json:"found,omitempty"`
+	// AfterResync is the [cluster.State.ResyncedAt] of shard 0 when the node looked; nil: it does not say.
+	AfterResync *uint64 `json:"afterResync,omitempty"`
+}
+
+// Current returns the findings without the advice to resync, if a resync has ended since the node looked.
+func (o Observed) Current(s *cluster.State) []finding.Finding {
+	if o.AfterResync == nil || *o.AfterResync >= s.ResyncedAt(0) {
+		return o.Found
+	}
+	return slices.DeleteFunc(slices.Clone(o.Found), func(f finding.Finding) bool { return f.Code == finding.ResyncNeeded })
 }
 
 // GroupReport is what a node says of its replica of one Raft group.
