@@ -18,13 +18,13 @@ func (tp *Topology) upgrade(ctx context.Context) {
 		var err error
 		switch {
 		case s.Birth == nil:
-		case s.Version >= peers.VersionMin && !s.IsPlaced():
+		case tp.Peers.InForce(peers.VersionMin) && !s.IsPlaced():
 			err = tp.adoptPlacement(ctx)
-		case s.Version >= peers.Version:
+		case tp.Peers.InForce(peers.Version) && s.IsPlaced():
 			return
 		case len(tp.Peers.Lacking(peers.Version)) == 0:
 			err = tp.Propose(ctx, cluster.Command{Upgraded: peers.Version})
-		case s.Version < peers.VersionMin && tp.group().IsLeader():
+		case !tp.Peers.InForce(peers.VersionMin) && tp.group().IsLeader():
 			err = tp.yieldToServingNodes(ctx, s)
 		}
 		if err != nil {
