@@ -6,7 +6,16 @@ import { Headcount, HeadcountError, Writer } from "./headcount.mjs";
 
 const { urls, token, attempts, timeout, exact, interval, recordsMax, drop, retryFor } = JSON.parse(process.argv[2]);
 
-const say = (...words) => writeSync(1, `${words.join(" ")}\n`);
+// Node.js may have made the pipe non-blocking, so that it refuses a line while it is full.
+function say(...words) {
+  for (;;) {
+    try {
+      return writeSync(1, `${words.join(" ")}\n`);
+    } catch (error) {
+      if (error.code !== "EAGAIN") throw error;
+    }
+  }
+}
 
 function outcome(error) {
   if (!(error instanceof HeadcountError)) throw error;
