@@ -91,7 +91,7 @@ func indexes(t *testing.T, n *harness.Node) map[int]uint64 {
 }
 
 // compacting is what Raft logs when it removes entries from the front of a log.
-var compacting = regexp.MustCompile(`raft\.shard-(\d+): compacting logs: from=\d+ to=(\d+)`)
+var compacting = regexp.MustCompile(`raft\.shard-(\d+): compacting logs" .* raft\.to=(\d+)`)
 
 // firstKept returns the first index in a node's log of a shard, by its own account.
 func firstKept(t *testing.T, n *harness.Node, shard int) uint64 {
