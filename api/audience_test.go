@@ -135,10 +135,10 @@ func TestQuestionsAreReads(t *testing.T) {
 	s := serve(t, town, Options{})
 	fill(s.admission.large.slots, s.admission.small.slots, s.admission.held)
 	for path, body := range questions {
-		if got := s.do(t, "POST", path, body); got.status != 200 || got.header.Get(headerAge) != "5" {
+		if got := s.do(t, "POST", path+"?consistency=local", body); got.status != 200 || got.header.Get(headerAge) != "5" {
 			t.Errorf("%s, while no write is taken: %v", path, got)
 		}
-		if p := s.do(t, "POST", path+"?max_age=2", body).problem(t, 503); p.Type != problem.URN+"stale" {
+		if p := s.do(t, "POST", path+"?consistency=local&max_age=2", body).problem(t, 503); p.Type != problem.URN+"stale" {
 			t.Errorf("%s: %+v", path, p)
 		}
 		s.do(t, "POST", path+"?consistency=linearizable", body, "Headcount-Min-Version: 1:7")

@@ -103,7 +103,7 @@ func (x *exchange) serveRoute() {
 // parseQuery reads the parameters of a request into x, or refuses the request.
 func (x *exchange) parseQuery() bool {
 	reason := x.asked.Parse(x.route.query, x.query)
-	x.read.Linearizable = x.asked.Linearizable
+	x.read.Linearizable = x.isLinearizable()
 	if reason == "" && x.route.query&query.Version != 0 {
 		reason = x.parseMinVersion()
 	}

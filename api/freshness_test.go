@@ -57,6 +57,7 @@ func TestAReadIsAsOldAsTheCountsThatCameWhileItWaited(t *testing.T) {
 		requests = append(requests, request{"POST", path, body})
 	}
 	for _, r := range requests {
+		r.path = withParameter(r.path, "consistency=local")
 		synctest.Test(t, func(t *testing.T) {
 			answer := func(target string) *fasthttp.Response {
 				service := &agingTown{town: newTown(), asOf: time.Now().Add(-time.Minute), wait: 8 * time.Second}
@@ -65,7 +66,7 @@ func TestAReadIsAsOldAsTheCountsThatCameWhileItWaited(t *testing.T) {
 			if got := answer(r.path); got.StatusCode() != 200 || string(got.Header.Peek(headerAge)) != "60" {
 				t.Errorf("%s %s: %v, want 200 and the age 60", r.method, r.path, got)
 			}
-			got := answer(withMaxAge(r.path, "59"))
+			got := answer(withParameter(r.path, "max_age=59"))
 			if got.StatusCode() != 503 || !bytes.Contains(got.Body(), []byte(problem.URN+"stale")) || got.Header.Peek("Content-Disposition") != nil {
 				t.Errorf("%s %s with max_age=59: %v, want the problem stale", r.method, r.path, got)
 			}
@@ -163,8 +164,8 @@ func (agingShard) UserAge(id []byte) time.Duration {
 func TestALookupIsRefusedLateOnlyForItsOwnShards(t *testing.T) {
 	for id, want := range map[string]int{"old": 503, "fresh": 200} {
 		for _, ctx := range []*fasthttp.RequestCtx{
-			prepared("GET", "/users/"+id+"?max_age=5", "", ""),
-			prepared("POST", "/users/lookup?max_age=5", "application/json", `{"IDs":["`+id+`"]}`),
+			prepared("GET", "/users/"+id+"?consistency=local&max_age=5", "", ""),
+			prepared("POST", "/users/lookup?consistency=local&max_age=5", "application/json", `{"IDs":["`+id+`"]}`),
 		} {
 			service := agingShard{newlyOld(newTown())}
 			if New(service, service.town, Options{}.withDefaults()).serve(ctx); ctx.Response.StatusCode() != want {
@@ -193,9 +194,9 @@ func TestASavedCountIsAsOfTheCountsThatWereScanned(t *testing.T) {
 	})
 }
 
-func withMaxAge(path, seconds string) string {
+func withParameter(path, parameter string) string {
 	if strings.Contains(path, "?") {
-		return path + "&max_age=" + seconds
+		return path + "&" + parameter
 	}
-	return path + "?max_age=" + seconds
+	return path + "?" + parameter
 }

@@ -105,7 +105,7 @@ func TestALookupIsAsOldAsItsOldestUser(t *testing.T) {
 	town.age = time.Minute
 	server := New(agedByUser{town}, town, Options{}.withDefaults())
 	for body, want := range map[string]string{`{"IDs":["a"]}`: "", `{"IDs":["ab","abc","a"]}`: "3"} {
-		ctx := prepared("POST", "/users/lookup", "application/json", body)
+		ctx := prepared("POST", "/users/lookup?consistency=local", "application/json", body)
 		if server.serve(ctx); ctx.Response.StatusCode() != 200 || string(ctx.Response.Header.Peek(headerAge)) != want {
 			t.Errorf("%s: %v, want the age %q", body, &ctx.Response, want)
 		}

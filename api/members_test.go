@@ -60,7 +60,7 @@ func TestPagesOfMembers(t *testing.T) {
 	for query, words := range map[string]string{"limit=10001": "to 10000:", "format=": "ndjson", "format=csv&limit=5": "all members", "format=csv&format=csv": "twice", "after=%00": "control"} {
 		s.wants(t, "GET /segments/a/users?"+query, 400, words)
 	}
-	s.wants(t, "GET /segments/a/users?max_age=2", 503, "stale")
+	s.wants(t, "GET /segments/a/users?consistency=local&max_age=2", 503, "stale")
 	if log := s.log.String(); strings.Count(log, `subject=c q="a AND NOT b" format=json users=1`) != 2 || strings.Contains(log, "secret") {
 		t.Errorf("the log must say what was listed, but no ID: %s", log)
 	}

@@ -69,8 +69,9 @@ func TestReadsPassOnHowFreshTheyMustBe(t *testing.T) {
 	s := serve(t, newTown(), Options{})
 	for _, path := range freshReads {
 		s.do(t, "GET", path, "")
-		if got := s.town.lastRead(); got.Linearizable || len(got.Min) != 0 {
-			t.Errorf("%s: %+v", path, got)
+		isLookup := strings.HasPrefix(path, "/users/")
+		if got := s.town.lastRead(); got.Linearizable != isLookup || len(got.Min) != 0 {
+			t.Errorf("%s: %+v, but by default lookups are linearizable, and counts local", path, got)
 		}
 		with := path + "?"
 		if strings.Contains(path, "?") {
@@ -107,13 +108,14 @@ func TestOldReadsSayHowOldTheyMayBe(t *testing.T) {
 			if strings.Contains(path, "?") {
 				with = path + "&"
 			}
-			for _, target := range []string{path, with + "max_age=1h", with + "max_age=" + cmp.Or(c.told, "1")} {
+			local := with + "consistency=local"
+			for _, target := range []string{local, local + "&max_age=1h", local + "&max_age=" + cmp.Or(c.told, "1")} {
 				if got := s.do(t, "GET", target, ""); got.status != 200 || got.header.Get(headerAge) != c.told {
 					t.Errorf("GET %s at age %v: %v, want 200 and age %q", target, c.age, got, c.told)
 				}
 			}
 			for _, refused := range c.tooOld {
-				got := s.do(t, "GET", with+"max_age="+refused, "")
+				got := s.do(t, "GET", local+"&max_age="+refused, "")
 				if p := got.problem(t, 503); p.Type != problem.URN+"stale" || got.header.Get("Retry-After") == "" || got.header.Get(headerAge) != c.told {
 					t.Errorf("GET %s at age %v with max_age=%s: %v", path, c.age, refused, got)
 				}

@@ -38,6 +38,9 @@ type route struct {
 // isWrite reports whether the route needs the cluster's time, and must take effect soon or never.
 func (r *route) isWrite() bool { return r.role&^(access.Curate|access.Add) == access.Write }
 
+// isAboutPeople reports whether the route looks up users, or lists them.
+func (r *route) isAboutPeople() bool { return r.byUser || r.role == access.Members }
+
 // anyRole admits every token.
 const anyRole = access.All | access.Monitor | access.Members | access.Curate | access.Add
 

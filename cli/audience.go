@@ -56,7 +56,7 @@ func readAudience(use, short string, do audienceRequest) *cobra.Command {
 	var saved bool
 	c := readCount(use, short, func(ctx context.Context, r *reading, expression string) (client.Audience, any, error) {
 		if saved {
-			a, err := r.headcount.SavedAudience(ctx, expression, freshness(r.local)...)
+			a, err := r.headcount.SavedAudience(ctx, expression, consistency(r.local))
 			if err != nil {
 				return client.Audience{}, nil, err
 			}

@@ -46,7 +46,7 @@ func readWithin(timeout time.Duration, use, short string, do readFunc) *reading 
 	r.Command = ask(use, short, o, func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 		r.headcount = headcount
 		r.add(client.Reply(&r.reply))
-		r.add(freshness(r.local)...)
+		r.add(consistency(r.local))
 		shown, err := do(ctx, r, args)
 		if r.asJSON && r.reply != nil {
 			return string(bytes.TrimSpace(r.reply)), err
@@ -60,11 +60,11 @@ func readWithin(timeout time.Duration, use, short string, do readFunc) *reading 
 
 func (r *reading) add(options ...client.ReadOption) { r.options = append(r.options, options...) }
 
-func freshness(local bool) []client.ReadOption {
+func consistency(local bool) client.ReadOption {
 	if local {
-		return nil
+		return client.Local()
 	}
-	return []client.ReadOption{client.Linearizable()}
+	return client.Linearizable()
 }
 
 // A direction is where a length of time leads from now.

@@ -19,10 +19,16 @@ type SegmentCount struct {
 // ReadOption says how recent a read must be, or what it returns.
 type ReadOption func(*request)
 
-// Linearizable asks for an answer that includes every write acknowledged before
-// the read began, by whichever client. It costs a round trip between the nodes.
+// Linearizable asks for an answer that includes every write acknowledged before the read began, by whichever client. It
+// costs a round trip between the nodes. Lookups and member lists are linearizable by default.
 func Linearizable() ReadOption {
 	return func(r *request) { r.query.Set("consistency", "linearizable") }
+}
+
+// Local asks for an answer from the writes that the node has applied. It needs no majority of the nodes, but may miss the
+// latest writes, even an opt-out or an erasure. Counts are local by default.
+func Local() ReadOption {
+	return func(r *request) { r.query.Set("consistency", "local") }
 }
 
 // AtLeast asks for an answer that includes the writes that returned the version.
