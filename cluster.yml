@@ -316,7 +316,7 @@ changes:
   #     url: https://crm.example.com/headcount
   #     secret: whsec_...          # or secret_file, the path of a file that holds it
   #     headers: {X-Api-Key: abc}  # optional; or headers_file, with one header on each line
-  #     segments: [sports, news]   # leave it out for all watched segments
+  #     segments: [sports, news]   # or the word all, for every segment that anybody watches
   #     timeout: 15s               # for one request; 100ms to 1m
   #     batch_max: 1000            # events in one request; 1 to 10000
   webhooks: []

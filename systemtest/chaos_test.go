@@ -162,7 +162,7 @@ func newChaos(t *testing.T, seed uint64, inside bool) *chaos {
 	if inside {
 		database, host = c.reachFromHosts(t, database), c.network.Hosts[0].Address
 	}
-	c.receiver = follow.StartReceiver(t, host, seed)
+	c.receiver = follow.StartReceiver(t, host, seed, workload.ChurnSegments...)
 	const nodes = 5
 	c.Cluster = harness.NewCluster(t, 0, harness.Settings{
 		Shards: chaosShards(seed, nodes), PostgresURL: database, TickSchedule: "@every " + chaosTickEvery.String(),

@@ -20,7 +20,7 @@ import (
 func webhookTo(t *testing.T, receive http.HandlerFunc) string {
 	receiver := httptest.NewServer(receive)
 	t.Cleanup(receiver.Close)
-	return fmt.Sprintf("changes: {webhooks: [{name: crm, url: '%s', secret: whsec_%s}]}\n", receiver.URL, strings.Repeat("A", 32))
+	return fmt.Sprintf("changes: {webhooks: [{name: crm, url: '%s', segments: all, secret: whsec_%s}]}\n", receiver.URL, strings.Repeat("A", 32))
 }
 
 // PostgreSQL stops under an idle cluster, writes arrive, and it comes back.

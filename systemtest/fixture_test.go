@@ -123,7 +123,7 @@ func newFixture(t *testing.T, r release) *fixture {
 		s.More = "write: {lifetime_max: 3653d}\n"
 	}
 	if r.since("0.4.0") {
-		f.webhook = follow.StartRecorder(t)
+		f.webhook = follow.StartRecorder(t, "watched-snapshot", "watched-log")
 		s.More += follow.Allowed + f.webhook.Section
 	}
 	f.Cluster = harness.NewCluster(t, 0, s)

@@ -74,6 +74,7 @@ var gateTests = harness.Suite{
 	TestPageViewsEqualAPlainMap,
 	TestADatabaseFromBeforeAResyncHasAGap,
 	TestChangesAwaitARenewalInTheOutbox,
+	TestAWebhookGetsOnlyWhatItAskedFor,
 	TestAReceiverSkipsNothingAfterAFailover,
 	TestAReceiverForgetsAUserWhoseErasureOvertakesARepeatedReplacement,
 

@@ -47,7 +47,7 @@ func replaceProgram(t *testing.T, c *harness.Cluster, n *harness.Node, program s
 // A cluster of the last release is upgraded under load, with a webhook that misses no write of the restarts.
 func TestUpgrade(t *testing.T) {
 	old := lastRelease.program(t)
-	database, receiver := postgres.NewDatabase(t), follow.StartReceiver(t, "127.0.0.1", 1)
+	database, receiver := postgres.NewDatabase(t), follow.StartReceiver(t, "127.0.0.1", 1, workload.ProbedTitle)
 	c := startReleased(t, old, harness.Settings{PostgresURL: database, More: follow.Allowed + receiver.Section})
 	follow.Watch(t, c.Nodes[0], workload.ProbedTitle)
 	upgradeUnderLoad(t, c, old, workload.Model{})

@@ -44,11 +44,12 @@ func TestFindingsOfAWebhook(t *testing.T) {
 
 	c := harness.StartCluster(t, harness.Settings{Shards: 1, PostgresURL: postgres.NewDatabase(t), More: "changes:\n  keep: 10s\n"})
 	secret := filepath.Join(t.TempDir(), "secret")
-	c.Settings.More += fmt.Sprintf("  webhooks: [{name: crm, url: 'http://u:geheim@%s/geheim', secret_file: %q}]\n", port.Addr(), secret)
+	c.Settings.More += fmt.Sprintf("  webhooks: [{name: crm, url: 'http://u:geheim@%s/geheim', segments: [sports], secret_file: %q}]\n", port.Addr(), secret)
 	harness.Command(t, "serve", "--check", "--config", c.WriteFile(c.Nodes)).Want(t, 1, "secret_file")
 	c.AwaitFinding(finding.FilesRefused, "n1")
 	harness.WriteText(t, wrong, secret)
 	c.AwaitHealthy()
+	harness.WaitSaying(t, "webhook crm: delivering", "status", "--url", c.Nodes[0].Base)
 
 	harness.WaitSaying(t, "watched\n", "watch", "sports", "--url", c.Nodes[0].Base)
 	enter := func(id string) { workload.MustWriteEventually(t, c.Nodes[0], workload.Lasting(id, "sports")) }
@@ -89,6 +90,6 @@ func TestFindingsOfAWebhook(t *testing.T) {
 
 func TestFindingOfAWebhookWithoutPostgres(t *testing.T) {
 	harness.ParallelLight(t)
-	hooks := fmt.Sprintf("changes: {webhooks: [{name: crm, url: 'http://%s', secret: whsec_%s}]}\n", harness.Loopback(harness.FreePorts(t, 1)), strings.Repeat("A", 32))
+	hooks := fmt.Sprintf("changes: {webhooks: [{name: crm, url: 'http://%s', segments: all, secret: whsec_%s}]}\n", harness.Loopback(harness.FreePorts(t, 1)), strings.Repeat("A", 32))
 	harness.StartCluster(t, harness.Settings{Shards: 1, More: hooks}).AwaitFinding(finding.WebhookFailing, "n1")
 }

@@ -28,7 +28,7 @@ func TestASlowReceiverGetsSmallerBatches(t *testing.T) {
 		}
 		stored.Add(int64(len(message.Data.Changes)))
 	}))
-	section := fmt.Sprintf("changes: {webhooks: [{name: crm, url: %q, timeout: 1s, secret: whsec_%s}]}\n", receiver, base64.StdEncoding.EncodeToString(make([]byte, 32)))
+	section := fmt.Sprintf("changes: {webhooks: [{name: crm, url: %q, segments: [vip], timeout: 1s, secret: whsec_%s}]}\n", receiver, base64.StdEncoding.EncodeToString(make([]byte, 32)))
 	c := harness.NewCluster(t, 1, harness.Settings{PostgresURL: postgres.NewDatabase(t), More: follow.Allowed + section})
 	c.StartAll()
 	c.WaitReady(c.Nodes...)

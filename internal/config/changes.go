@@ -31,7 +31,7 @@ type Webhook struct {
 	URL        string   // may hold a password or a token: never log it
 	Secrets    [][]byte // decoded; each gives a signature. Never log them
 	SecretFile string   // holds the secrets instead, see [Changes.LoadWebhooks]
-	Segments   []string // none: all that are watched
+	Segments   []string // none: all that are watched, which the file asks for with the word all
 	Timeout    time.Duration
 	BatchMax   int // events in a request
 
@@ -77,7 +77,7 @@ func webhookKeys(w *Webhook) []key {
 		text("secret_file", &w.SecretFile, anyText),
 		value("headers", &w.Headers, parseHeaders),
 		text("headers_file", &w.HeadersFile, anyText),
-		words("segments", &w.Segments, parseTitles),
+		value("segments", &w.Segments, parseSegments).required(segmentsAdvice),
 		span("timeout", &w.Timeout, 100*time.Millisecond, time.Minute),
 		number("batch_max", &w.BatchMax, 1, 10_000),
 	}
@@ -137,9 +137,14 @@ func parseSecrets(s string) (secrets [][]byte, _ error) {
 	return secrets, nil
 }
 
-func parseTitles(titles []string) ([]string, error) {
-	if len(titles) == 0 {
-		return nil, errors.New("is empty: leave it out for all watched segments")
+const segmentsAdvice = "the titles that the receiver may get, as in [sports, news], or all for every segment that anybody watches"
+
+func parseSegments(node *yaml.Node) (titles []string, _ error) {
+	if node.Kind == yaml.ScalarNode && strings.EqualFold(node.Value, "all") {
+		return nil, nil
+	}
+	if node.Decode(&titles) != nil || len(titles) == 0 {
+		return nil, errors.New("names no segment: write " + segmentsAdvice)
 	}
 	for _, title := range titles {
 		if reason := record.CheckName([]byte(title)); reason != "" {

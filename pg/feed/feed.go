@@ -64,6 +64,8 @@ type Facts struct {
 type Feed struct {
 	// Cluster is set once, before any use. Without it, flushes follow the watches that the database has.
 	Cluster Cluster
+	// Webhooks, if it is set before any use, returns what the webhooks of this node ask for.
+	Webhooks func() Subscriptions
 
 	o          Options
 	pool       *pgurl.Pool
@@ -145,14 +147,13 @@ type state struct {
 	tail                              place
 	stamp, clock                      int64 // in microseconds: the least that the next event gets, and the database's time
 	incarnation                       string
-	tailIsGap                         bool
+	migrated, tailIsGap               bool
 }
 
 const sqlIsMigrated = `SELECT to_regclass('headcount_feed') IS NOT NULL`
 
 func readState(ctx context.Context, tx pgx.Tx) (s state, err error) {
-	var migrated bool
-	if err := tx.QueryRow(ctx, sqlIsMigrated).Scan(&migrated); err != nil || !migrated {
+	if err := tx.QueryRow(ctx, sqlIsMigrated).Scan(&s.migrated); err != nil || !s.migrated {
 		return s, err
 	}
 	const sql = `

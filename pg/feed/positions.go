@@ -10,7 +10,7 @@ import (
 const Anew = "anew"
 
 // SQLResetWebhooks gives all webhooks a position that [Feed.Read] refuses.
-const SQLResetWebhooks = `UPDATE headcount_webhooks SET after = 'lost'`
+const SQLResetWebhooks = `UPDATE headcount_webhooks SET after = 'lost' WHERE NOT starts_with(name, '` + subscriptionsName + `')`
 
 // positionKey gives a cluster that was restored positions of its own: the database may have gone back with it.
 func (f *Feed) positionKey(name string) string {
@@ -20,19 +20,21 @@ func (f *Feed) positionKey(name string) string {
 	return name
 }
 
+const sqlPosition = `SELECT coalesce(max(after), $2) FROM headcount_webhooks WHERE name = $1`
+
 // Position returns the cursor that is stored for a webhook, or "". The stored cursor may have been lost in a gap. So after a gap,
 // a webhook without a stored cursor gets a cursor for which [Feed.Read] returns [ErrGone].
 func (f *Feed) Position(ctx context.Context, name string) (after string, err error) {
 	err = f.view(ctx, func(ctx context.Context, tx pgx.Tx, s state) error {
-		if s.revision == 0 {
+		if !s.migrated {
 			return nil
 		}
-		if f.Facts().WebhooksAnew {
+		if f.Facts().WebhooksAnew && s.revision != 0 {
 			after = Anew
 		} else if s.tailIsGap {
 			after = cursor{}.String()
 		}
-		return tx.QueryRow(ctx, `SELECT coalesce(max(after), $2) FROM headcount_webhooks WHERE name = $1`, f.positionKey(name), after).Scan(&after)
+		return tx.QueryRow(ctx, sqlPosition, f.positionKey(name), after).Scan(&after)
 	})
 	return after, err
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/http"
 	"slices"
@@ -39,6 +40,7 @@ type rig struct {
 	held       bool
 	outage     error // of PostgreSQL
 	positions  map[string]string
+	subscribed feed.Subscriptions
 }
 
 type request struct {
@@ -186,6 +188,24 @@ func (r *rig) Move(_ context.Context, name, from, to string) (moved bool, _ erro
 		r.positions[name] = to
 	}
 	return moved, nil
+}
+
+func (r *rig) Subscribe(_ context.Context, first feed.Subscriptions, change func(feed.Subscriptions)) (feed.Subscriptions, error) {
+	r.Lock()
+	defer r.Unlock()
+	if r.subscribed == nil {
+		r.subscribed = maps.Clone(first)
+	}
+	change(r.subscribed)
+	return maps.Clone(r.subscribed), r.outage
+}
+
+func (r *rig) HasCopied(context.Context, int64) (bool, error) { return true, nil }
+
+func (r *rig) HadEvents(context.Context, []string, []string) (bool, error) {
+	r.Lock()
+	defer r.Unlock()
+	return len(r.events) > 0, nil
 }
 
 // pipes is a listener without a network.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 	"time"
 
 	"github.com/cenkalti/backoff/v5"
@@ -47,15 +48,25 @@ type sender struct {
 	pending int    // events of the batch that is being retried, which must not grow
 	reset   reset  // the latest reset
 
+	began     int64  // by the cluster's time
+	threshold string // the cursor after which added segments may begin; "": it is not known
+
 	warnedUnfed bool // the present wait for PostgreSQL is in the log
 }
 
-// reset takes a webhook from a position that is gone to the end of the feed. A receiver may have acted on an attempt that
-// seemed to fail, and then skips the next by its ID, so all attempts lead to the same cursor.
+// reset tells a receiver to list the members. It may have acted on an attempt that seemed to fail, and then skips the next
+// by its ID, so all attempts with one body lead to the same cursor.
 type reset struct {
-	from, to string
-	body     []byte
+	from string // the position that is gone, if that is the cause
+	to   string
+	body []byte
 }
+
+// The details of a reset.
+const (
+	detailLost   = "changes were lost: list the members anew, and forget all other users"
+	detailBegins = "the webhook is new, or has further segments: list the members anew, and forget all other users"
+)
 
 // feedError is a failure of PostgreSQL, which says nothing about the receiver.
 type feedError struct {
@@ -76,6 +87,7 @@ func newBackoff() backoff.BackOff {
 }
 
 func (s *sender) run(ctx context.Context) {
+	s.tally.subscribed.Store(false)
 	s.tally.sending.Store(true)
 	defer s.tally.sending.Store(false)
 	defer s.unfed.end(s.hook.Name)
@@ -126,14 +138,30 @@ func (s *sender) attempt(ctx context.Context) error {
 	if err != nil {
 		return &feedError{"read its position", err}
 	}
+	titles, subscribed, err := s.subscription(ctx)
+	if err != nil {
+		return &feedError{"read its segments", err}
+	}
+	if s.tally.subscribed.Store(subscribed); !subscribed {
+		return s.begin(ctx, stored)
+	}
 	after := cmp.Or(stored, s.reached)
-	page, err := s.feed.Read(ctx, feed.Query{After: after, Segments: s.hook.Segments, Limit: cmp.Or(s.pending, s.batch, s.batchMax), Wait: pollFor})
+	q := feed.Query{After: after, Segments: titles, Limit: cmp.Or(s.pending, s.batch, s.batchMax), Wait: pollFor}
+	widens := !slices.Equal(titles, s.hook.Segments) && s.findThreshold(ctx) == nil // until then, the other segments go on
+	if widens {
+		q.Wait = 0
+	}
+	page, err := s.feed.Read(ctx, q)
 	switch {
 	case errors.Is(err, feed.ErrGone), errors.Is(err, feed.ErrCursor):
-		err = s.sendReset(ctx, after, err)
+		err = s.sendLoss(ctx, after, err)
 		page.Next = s.reset.to
 	case err != nil:
 		return &feedError{"read the feed", err}
+	case widens && after >= s.threshold:
+		return s.widen(ctx, stored, after, titles)
+	case widens && len(page.Changes) == 0 && !page.More:
+		return s.widen(ctx, stored, page.Next, titles)
 	case len(page.Changes) > 0 && stored == "":
 		// Without a position, nobody would notice if these events were deleted before the receiver took them.
 		return s.move(ctx, stored, page.From)
@@ -190,8 +218,9 @@ func (s *sender) resize(took time.Duration, err error) {
 	}
 }
 
-func (s *sender) sendReset(ctx context.Context, from string, cause error) error {
-	if s.reset.body == nil || s.reset.from != from {
+// sendLoss sends the reset that takes a webhook from a position that is gone to the end of the feed.
+func (s *sender) sendLoss(ctx context.Context, from string, cause error) error {
+	if s.reset.from != from {
 		if from != feed.Anew { // then an operator has asked for it
 			s.logger.Error("a webhook has lost changes, so its receiver is sent a reset message", "webhook", s.hook.Name, "err", cause)
 			s.lost.set(s.hook.Name, time.Now(), "has missed changes that the feed no longer has")
@@ -201,13 +230,22 @@ func (s *sender) sendReset(ctx context.Context, from string, cause error) error 
 		if err != nil {
 			return &feedError{"read the feed", err}
 		}
-		body, err := s.encode("reset", time.Now(), data{Detail: "changes were lost: list the members anew, and forget all other users"})
-		if err != nil {
+		s.reset = reset{from: from, to: end.Next}
+	}
+	return s.sendReset(ctx, s.reset.to, detailLost)
+}
+
+// sendReset sends a reset, after which the webhook goes on from a cursor.
+func (s *sender) sendReset(ctx context.Context, to, detail string) (err error) {
+	if s.reset.to != to {
+		s.reset = reset{to: to}
+	}
+	if s.reset.body == nil {
+		if s.reset.body, err = s.encode("reset", time.Now(), data{Detail: detail}); err != nil {
 			return err
 		}
-		s.reset = reset{from, end.Next, body}
 	}
-	err := s.post(ctx, s.reset.body)
+	err = s.post(ctx, s.reset.body)
 	s.tally.count(0, err)
 	return err
 }

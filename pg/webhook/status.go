@@ -22,7 +22,7 @@ type Status struct {
 type tally struct {
 	deliveries, events, failures atomic.Uint64
 	deliveredAt                  atomic.Int64
-	sending                      atomic.Bool
+	sending, subscribed          atomic.Bool
 	lag                          atomic.Pointer[time.Duration] // nil: it is not known
 }
 
@@ -54,7 +54,7 @@ func (s *Set) Status() (all []Status) {
 		one := Status{Name: hook.Name, State: "delivering", Events: t.events.Load(), DeliveredAt: t.deliveredAt.Load()}
 		if _, ok := s.failing.get(hook.Name); ok {
 			one.State = "failing"
-		} else if _, ok := s.unfed.get(hook.Name); ok {
+		} else if _, ok := s.unfed.get(hook.Name); ok || !t.subscribed.Load() {
 			one.State = "waiting"
 		}
 		if lag := t.lag.Load(); lag != nil {

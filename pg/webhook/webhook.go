@@ -3,7 +3,7 @@
 //
 // A webhook is a reader of the feed like any other, whose cursor is stored in PostgreSQL. There is no queue: the leader
 // of shard 0 reads a page, posts it, and moves the cursor by compare-and-set. So a receiver holds up nothing but itself,
-// and a deposed leader can repeat a batch, but never skip one.
+// and a deposed leader can repeat a batch, but never skip one. subscribe.go says where a webhook begins.
 package webhook
 
 import (
@@ -26,6 +26,9 @@ type Feed interface {
 	Read(ctx context.Context, q feed.Query) (feed.Page, error)
 	Position(ctx context.Context, name string) (cursor string, err error)
 	Move(ctx context.Context, name, from, to string) (moved bool, err error)
+	Subscribe(ctx context.Context, first feed.Subscriptions, change func(feed.Subscriptions)) (feed.Subscriptions, error)
+	HasCopied(ctx context.Context, until int64) (bool, error)
+	HadEvents(ctx context.Context, titles, except []string) (bool, error)
 }
 
 // Set is the webhooks of one node.
@@ -50,6 +53,9 @@ func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 
 // Send runs a sender for each webhook until ctx ends. It is a duty of the leader of shard 0.
 func (s *Set) Send(ctx context.Context) {
+	var pruning sync.WaitGroup
+	defer pruning.Wait()
+	pruning.Go(func() { s.prune(ctx) })
 	running := make(map[string]*sender)
 	wait.Every(ctx, time.Second, func() {
 		hooks := s.released()
@@ -82,6 +88,7 @@ func (s *Set) start(ctx context.Context, hook config.Webhook) *sender {
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	started := &sender{Set: s, hook: hook, tally: s.tallyOf(hook.Name), batchMax: hook.BatchMax, connections: s.transport.Clone(), stop: func() { cancel(); running.Wait() }}
+	started.began = s.feed.Facts().Now
 	running.Go(func() { started.run(ctx) })
 	return started
 }

@@ -185,7 +185,7 @@ func TestAReloadTouchesOnlyWhatHasChanged(t *testing.T) {
 		r.pass(time.Minute)
 		r.add("c")
 		r.pass(time.Minute)
-		r.wantMessages("changes a b", "changes a b", "changes a", "changes b")
+		r.wantMessages("changes a b", "reset", "changes a", "changes b")
 	})
 }
 

@@ -21,7 +21,7 @@ import (
 	"headcount/systemtest/internal/workload"
 )
 
-// CRM is a webhook's endpoint that keeps the members of one segment, skips events by their ids, and counts resets.
+// CRM is a webhook's endpoint that keeps the members of the segment vip, skips events by their ids, and counts resets.
 type CRM struct {
 	Section string // of cluster.yml
 	Lists   bool   // it takes no events from a reset until [CRM.Compare]; set it before the first
@@ -47,7 +47,7 @@ func StartCRM(t testing.TB) *CRM {
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(c.serve)}}
 	server.Start()
 	t.Cleanup(server.Close)
-	c.Section = fmt.Sprintf("changes: {webhooks: [{name: crm, url: %q, secret: whsec_%s}]}\n", server.URL, base64.StdEncoding.EncodeToString(make([]byte, 32)))
+	c.Section = fmt.Sprintf("changes: {webhooks: [{name: crm, url: %q, segments: [vip], secret: whsec_%s}]}\n", server.URL, base64.StdEncoding.EncodeToString(make([]byte, 32)))
 	return c
 }
 

@@ -39,7 +39,7 @@ type Receiver struct {
 }
 
 // StartReceiver listens at an address of this process until the test ends.
-func StartReceiver(t testing.TB, host string, seed uint64) *Receiver {
+func StartReceiver(t testing.TB, host string, seed uint64, segments ...string) *Receiver {
 	t.Helper()
 	secret := "whsec_" + base64.StdEncoding.EncodeToString(fmt.Appendf(nil, "%032d", seed))
 	verifier, err := standardwebhooks.NewWebhook(secret)
@@ -54,8 +54,14 @@ func StartReceiver(t testing.TB, host string, seed uint64) *Receiver {
 	server := &httptest.Server{Listener: listener, Config: &http.Server{Handler: http.HandlerFunc(r.serve)}}
 	server.Start()
 	t.Cleanup(server.Close)
-	r.Section = fmt.Sprintf("changes: {webhooks: [{name: receiver, url: %q, secret: %q, batch_max: %d}]}\n", server.URL, secret, batchMax)
+	r.Section = fmt.Sprintf("changes: {webhooks: [{name: receiver, url: %q, segments: %s, secret: %q, batch_max: %d}]}\n", server.URL, listOf(segments), secret, batchMax)
 	return r
+}
+
+// listOf returns titles as cluster.yml has them.
+func listOf(titles []string) []byte {
+	list, _ := json.Marshal(titles) // strings cannot fail
+	return list
 }
 
 func (r *Receiver) serve(w http.ResponseWriter, request *http.Request) {

@@ -28,7 +28,7 @@ type Recorder struct {
 }
 
 // StartRecorder listens until the test ends.
-func StartRecorder(t testing.TB) *Recorder {
+func StartRecorder(t testing.TB, segments ...string) *Recorder {
 	t.Helper()
 	listener, err := net.Listen("tcp", harness.Loopback(harness.FreePorts(t, 1)))
 	if err != nil {
@@ -39,7 +39,7 @@ func StartRecorder(t testing.TB) *Recorder {
 	server.Start()
 	t.Cleanup(server.Close)
 	secret := "whsec_" + base64.StdEncoding.EncodeToString(make([]byte, 32))
-	r.Section = fmt.Sprintf("changes: {webhooks: [{name: recorder, url: %q, secret: %q}]}\n", server.URL, secret)
+	r.Section = fmt.Sprintf("changes: {webhooks: [{name: recorder, url: %q, segments: %s, secret: %q}]}\n", server.URL, listOf(segments), secret)
 	return r
 }
 
