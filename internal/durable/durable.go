@@ -1,4 +1,5 @@
 // Package durable writes files atomically: after a crash, a file has its old content or all of its new content. See [Replace].
+// Files that may hold user IDs are written with [ReplacePrivate] or [OpenPrivate].
 package durable
 
 import (
@@ -20,6 +21,10 @@ import (
 // The new file has no name while it is written, so a killed process leaves nothing behind. Where the system does not support
 // unnamed files, the file has a temporary name, and the next Replace of the path removes any leftover.
 func Replace(path string, permissions os.FileMode, write func(io.Writer) error) error {
+	return replace(path, permissions, true, write)
+}
+
+func replace(path string, permissions os.FileMode, inherits bool, write func(io.Writer) error) error {
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target
 	}
@@ -32,7 +37,7 @@ func Replace(path string, permissions os.FileMode, write func(io.Writer) error) 
 		}
 		return errors.Join(write(file), file.Close())
 	}
-	if exists {
+	if inherits = inherits && exists; inherits {
 		permissions = info.Mode().Perm()
 	}
 	removeAbandoned(path)
@@ -46,7 +51,7 @@ func Replace(path string, permissions os.FileMode, write func(io.Writer) error) 
 	}
 	defer func() { _ = file.Close() }() // after the rename, for the lock; the sync has reported any failure
 	_ = lock(file)                      // where there are no locks, nothing counts as abandoned
-	if exists {
+	if inherits {
 		_ = file.Chmod(permissions) // undoes the umask; a file system without permissions may refuse
 	}
 	if err = write(&syncing{file: file}); err == nil {

@@ -98,6 +98,44 @@ func TestPermissionsAreThoseOfTheOldFile(t *testing.T) {
 	}
 }
 
+func TestAPrivateFileIsPrivateWhateverWasThere(t *testing.T) {
+	defer syscall.Umask(syscall.Umask(0))
+	opening := func(appends bool) func(string) error {
+		return func(path string) error {
+			file, err := OpenPrivate(path, appends)
+			must(t, err)
+			return errors.Join(writing("ann")(file), file.Close())
+		}
+	}
+	for _, c := range []struct {
+		write func(path string) error
+		want  string
+	}{
+		{func(path string) error { return ReplacePrivate(path, writing("ann")) }, "ann"},
+		{opening(false), "ann"},
+		{opening(true), "annann"},
+	} {
+		path := filepath.Join(t.TempDir(), "file")
+		for range 2 {
+			must(t, c.write(path))
+			wantMode(t, path, 0o600)
+			must(t, os.Chmod(path, 0o666))
+		}
+		wantContent(t, path, c.want)
+	}
+}
+
+func TestAPipeKeepsItsMode(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pipe")
+	must(t, errors.Join(syscall.Mkfifo(path, 0o600), os.Chmod(path, 0o644)))
+	reader, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	must(t, err)
+	writer, err := OpenPrivate(path, false)
+	must(t, err)
+	must(t, errors.Join(ReplacePrivate(path, writing("ann")), writer.Close(), reader.Close()))
+	wantMode(t, path, fs.ModeNamedPipe|0o644)
+}
+
 func TestASymbolicLinkIsFollowed(t *testing.T) {
 	target, link := filepath.Join(t.TempDir(), "target"), filepath.Join(t.TempDir(), "link")
 	must(t, errors.Join(os.WriteFile(target, []byte("old"), 0o600), os.Symlink(target, link)))

@@ -69,7 +69,7 @@ func (d Dir) Add(at time.Time, keep int, write func(io.Writer) error) error {
 	for _, path := range unfinished {
 		errs = append(errs, os.Remove(path))
 	}
-	if err := durable.Replace(filepath.Join(d.Path, d.Name(at)), 0o600, write); err != nil {
+	if err := durable.ReplacePrivate(filepath.Join(d.Path, d.Name(at)), write); err != nil {
 		return err
 	}
 	for _, file := range older[:max(len(older)+1-keep, 0)] {

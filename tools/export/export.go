@@ -70,7 +70,7 @@ func (o Options) deliver(write func(to io.Writer) (int, error)) (n int, err erro
 	if o.Path == "" {
 		err = buffered(o.To)
 	} else {
-		err = durable.Replace(o.Path, 0o666, buffered)
+		err = durable.ReplacePrivate(o.Path, buffered)
 	}
 	if err != nil {
 		return n, fmt.Errorf("exporting: %w", err)

@@ -69,7 +69,7 @@ func TestAnExportForSpreadsheetsQuotesEveryName(t *testing.T) {
 	}
 }
 
-// An export takes the place of another, with its permissions, once it is whole.
+// An export takes the place of another once it is whole.
 func TestExportReplacesAFile(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "users")
@@ -81,7 +81,7 @@ func TestExportReplacesAFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, to := range []string{"tomorrow", "today"} {
-		err := durable.Replace(link, 0o666, func(w io.Writer) error {
+		err := durable.ReplacePrivate(link, func(w io.Writer) error {
 			_, err := io.WriteString(w, to)
 			return err
 		})

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/durable"
 	"headcount/internal/record"
 	"headcount/tools/dial"
 	"headcount/tools/source"
@@ -205,11 +206,7 @@ func (o Options) named(err error) error {
 
 // openRefusals opens the file for refused records. An import that continues appends to it.
 func openRefusals(path string, continues bool) (*os.File, error) {
-	how := os.O_TRUNC
-	if continues {
-		how = os.O_APPEND
-	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY|how, 0o666)
+	file, err := durable.OpenPrivate(path, continues)
 	if err != nil {
 		return nil, fmt.Errorf("opening the file for refused records: %w", err)
 	}

@@ -110,7 +110,7 @@ func (f *stateFile) save(state importState) error {
 	if err != nil {
 		return fmt.Errorf("encoding the state: %w", err)
 	}
-	err = durable.Replace(f.path, 0o600, func(to io.Writer) error {
+	err = durable.ReplacePrivate(f.path, func(to io.Writer) error {
 		_, err := to.Write(append(data, '\n'))
 		return err
 	})

@@ -59,7 +59,7 @@ func tryDirectory(to, name string) error {
 	probe := filepath.Join(dir, name)
 	_, err := os.ReadDir(dir)
 	if err == nil {
-		if err = durable.Replace(probe, 0o600, writeProbe); err == nil {
+		if err = durable.ReplacePrivate(probe, writeProbe); err == nil {
 			err = os.Remove(probe)
 		}
 	}

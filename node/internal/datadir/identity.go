@@ -118,7 +118,7 @@ func withChecksum(object []byte) []byte {
 }
 
 func writeFileSync(path string, data []byte) error {
-	return durable.Replace(path, 0o600, func(w io.Writer) error {
+	return durable.ReplacePrivate(path, func(w io.Writer) error {
 		_, err := w.Write(data)
 		return err
 	})
