@@ -297,7 +297,7 @@ func (c *chaos) check(databaseURL string) {
 func (c *chaos) waitFindingsEnd() {
 	c.T.Helper()
 	isLeft := func(f finding.Finding) bool {
-		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DataSetAside || f.Code == finding.DiskLow
+		return f.Severity == finding.Info || f.Code == finding.ReplicaDamaged || f.Code == finding.DiskLow
 	}
 	harness.Eventually(c.T, 90*time.Second, "the findings of the faults ending", func() error {
 		for _, n := range c.members() {

@@ -3,17 +3,13 @@ package systemtest
 import (
 	"bytes"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/klauspost/compress/zstd"
 
-	"headcount/internal/finding"
 	"headcount/internal/testenv"
 	"headcount/systemtest/internal/follow"
 	"headcount/systemtest/internal/harness"
@@ -149,8 +145,7 @@ func TestPurgesUnderLoadLoseNothing(t *testing.T) {
 	}
 }
 
-// postgres.window_max holds although nothing is written, but an outage of PostgreSQL does not count. What was set aside is
-// named when it is overdue, and stays.
+// postgres.window_max holds although nothing is written, but an outage of PostgreSQL does not count.
 func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	harness.ParallelLight(t)
 	const early, id = "early@example.com", "quiet@example.com"
@@ -183,32 +178,4 @@ func TestQuietClusterKeepsItsWindowShort(t *testing.T) {
 	}
 	postgres.Execute(t, database, repair)
 	waitOutOfBackups(t, id, n)
-
-	setAside := func(name string, written time.Time) string {
-		dir := filepath.Join(n.Data, "groups", name)
-		file := filepath.Join(dir, "log.db")
-		if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(file, []byte(id), 0o600), os.Chtimes(file, written, written)); err != nil {
-			t.Fatal(err)
-		}
-		return dir
-	}
-	// The scan that names the second has seen the first.
-	aside, overdue := setAside("damaged-shard-0", time.Now()), setAside("damaged-shard-1", time.Now().AddDate(0, -1, 0))
-	harness.WaitSaying(t, overdue+" was set aside", "status", "--url", n.Base)
-	if err := os.RemoveAll(overdue); err != nil {
-		t.Fatal(err)
-	}
-	if got := harness.Command(t, "status", "--url", n.Base); strings.Contains(got.Stdout, aside) {
-		t.Errorf("it is named before it is overdue:\n%s", got.Stdout)
-	}
-	harness.Command(t, "set", "cluster.purge_within", "10s", "--url", n.Base).Want(t, 0, "set")
-	harness.WaitSaying(t, aside+" was set aside", "status", "--url", n.Base)
-	if len(testenv.FilesWith(t, aside, id)) == 0 {
-		t.Error("it was deleted")
-	}
-	c.AwaitFinding(finding.DataSetAside, n.ID)
-	if err := os.RemoveAll(aside); err != nil {
-		t.Fatal(err)
-	}
-	c.AwaitNoFinding(finding.DataSetAside)
 }

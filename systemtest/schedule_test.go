@@ -86,6 +86,8 @@ var gateTests = harness.Suite{
 	TestErasureWaitsForPostgresAndFailsIfARowRemains,
 	TestSuppressionsAndTheirLiftsSurviveAResync,
 	TestASuppressedIDThatIsSentAgainIsPurgedAgain,
+	TestDataThatWasSetAsideIsPurged,
+	TestFilesOfIDsArePrivate,
 	TestAProtectedSegmentKeepsItsMembers,
 	TestADraftIsOnlyItsOwners,
 	TestASyncThatCannotAddTakesOutOptOuts,

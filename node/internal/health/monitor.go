@@ -2,8 +2,9 @@
 //
 //	readiness.go, strength.go   whether clients should ask this node; whether a rollout may stop the next one
 //	findings.go                 collects what is wrong, records it in the document, and dismisses it
-//	findings_own.go             what only this node can see, with setaside.go and vitals_findings.go
+//	findings_own.go             what only this node can see, with vitals_findings.go
 //	findings_cluster.go         what any node can see, with findings_copy.go
+//	setaside.go                 deletes the data that was set aside, or says why it cannot
 //	vitals.go                   how hard this node works, over the seconds of vitals_window.go
 package health
 
@@ -59,7 +60,7 @@ type Monitor struct {
 	Env
 
 	latest    atomic.Pointer[reading]           // so that neither a report nor a write waits for a measurement
-	overdue   atomic.Pointer[[]finding.Finding] // see [Monitor.WatchSetAside]
+	overdue   atomic.Pointer[[]finding.Finding] // see [Monitor.PurgeSetAside]
 	found     atomic.Pointer[peers.Observed]    // see [Monitor.WatchFindings]
 	wasReady  atomic.Bool                       // see [readinessView]
 	hasServed atomic.Bool
