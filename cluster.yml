@@ -203,7 +203,8 @@ write:
   # service, if there is one. A value above that hard limit is lowered to the limit.
   memory_bytes_max: 0
 
-  # default_lifetime is how long a membership lasts if it is written without an expiry.
+  # default_lifetime is how long a membership lasts if it is written without an expiry, unless
+  # its segment is in protected_segments.
   # lifetime_max is how far in the future an expiry may be; a later one is refused. The
   # upper limit is ten years (3653d), or 400d for each second of cluster.bucket_width if
   # that is less. It does not limit memberships that never expire.
@@ -227,10 +228,11 @@ write:
   # replica. Whole seconds, up to 7d.
   order_window: 10m
 
-  # Titles of segments that cannot be emptied, replaced or renamed, such as [optout]. Such
-  # requests get 409. Members can still be added, removed and erased. Name here every
-  # segment that an audience excludes.
-  protected_segments: []
+  # The segments that hold opt-outs (docs/ERASING.md). A write to one of them without an expiry
+  # is permanent, and a member who is erased stays suppressed until the membership would have
+  # expired. They cannot be emptied, replaced or renamed: such requests get 409. Without this
+  # key, a new cluster protects optout, and an existing one keeps its list.
+  protected_segments: [optout]
 
 tick:
   # A tick removes expired memberships from memory, and adds the current counts to the history.

@@ -70,7 +70,7 @@ func (x *exchange) shareWith(origin []byte) (goesOn bool) {
 		return true
 	}
 	header.Set(fasthttp.HeaderAccessControlAllowMethods, "GET, POST, PUT, DELETE")
-	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Exact, Headcount-Min-Version, Headcount-Path, Idempotency-Key, If-Match, If-None-Match")
+	header.Set(fasthttp.HeaderAccessControlAllowHeaders, "Authorization, Content-Encoding, Content-Type, Headcount-Exact, Headcount-Held, Headcount-Min-Version, Headcount-Path, Headcount-Taken, Idempotency-Key, If-Match, If-None-Match")
 	header.Set(fasthttp.HeaderAccessControlMaxAge, "600")
 	x.ctx.SetStatusCode(fasthttp.StatusNoContent)
 	return false

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"headcount/internal/access"
-	"headcount/internal/config"
+	"headcount/internal/record"
 	"headcount/node"
 )
 
@@ -59,17 +59,17 @@ func TestATokenSeesOnlyItsTitlesWhateverAFindingSays(t *testing.T) {
 
 func TestATokenSeesOnlyItsProtectedSegments(t *testing.T) {
 	const key = "write.protected_segments"
-	protected := config.Titles(oddTitle + "\nbuyers\n")
+	protected := record.Titles(oddTitle + "\nbuyers\n")
 	status := node.Status{Settings: map[string]string{key: protected.String()}, ProtectedSegments: protected}
 	got, _ := statusFor(t, status, readsAds)
-	if want := config.Titles(oddTitle + "\n…\n").String(); got.Settings[key] != want {
+	if want := record.Titles(oddTitle + "\n…\n").String(); got.Settings[key] != want {
 		t.Errorf("got %s, want %s", got.Settings[key], want)
 	}
 }
 
 func TestATokenIsToldOnlyItsProtectedSegments(t *testing.T) {
 	town := newTown()
-	town.protected = config.Titles(oddTitle + "\nbuyers\n")
+	town.protected = record.Titles(oddTitle + "\nbuyers\n")
 	s := serve(t, town, Options{})
 	as := s.withTokens()
 	for token, want := range map[string][]string{"write": {oddTitle, "buyers"}, "ads": {oddTitle}, "add": nil, "monitor": nil} {

@@ -39,7 +39,8 @@ type exchange struct {
 	statusOnly  bool   // a probe in plain text, although TLS is required
 
 	read  node.Read
-	exact bool // see headerExact
+	exact bool  // see headerExact
+	taken int64 // see headerTaken
 	asked query.Asked
 	token consistency.Token // what read.Min aliases
 
@@ -183,7 +184,7 @@ func (s *Server) release(x *exchange) {
 	x.ctx, x.target, x.delay = nil, target{}, replyDelay{}
 	x.who, x.grant, x.subject, x.details, x.overstepped, x.statusOnly = nil, grant{}, "", nil, false, false
 	x.body.Close()
-	x.read, x.exact, x.asked = node.Read{}, false, query.Asked{}
+	x.read, x.exact, x.taken, x.asked = node.Read{}, false, 0, query.Asked{}
 	for _, buffer := range [...]*[]byte{&x.text, &x.names, &x.scratch} {
 		if *buffer = (*buffer)[:0]; cap(*buffer) > scratchKeptMax {
 			*buffer = nil

@@ -19,7 +19,6 @@ import (
 	"headcount/api/internal/encode"
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/config"
 	"headcount/internal/metric"
 	"headcount/internal/record"
 	"headcount/internal/saved"
@@ -48,7 +47,7 @@ type town struct {
 	// polling, if set, is called by Changes.
 	polling func(ctx context.Context, q feed.Query)
 	// protected are the protected segments in the status.
-	protected config.Titles
+	protected record.Titles
 	// step is returned by ExpiryStep.
 	step record.Step
 	// throttling, if set, is asked whether a request with so many additions is still ahead of the copy.
@@ -241,6 +240,8 @@ func (t *town) CheckTimely(_, _ time.Time) error { return nil }
 func (t *town) LateMax() time.Duration { return 10 * time.Second }
 
 func (t *town) ExpiryStep() record.Step { return t.step }
+
+func (t *town) Protected() record.Titles { return "optout\n" }
 
 func (t *town) Throttle(_ []node.ShardIndex, additions int) (isAhead func() bool) {
 	if t.throttling == nil {

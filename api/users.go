@@ -28,7 +28,7 @@ func (x *exchange) postUsers() {
 	if x.who.MayRemove() {
 		x.grant.role = access.Write // the role add would not do for the rest of the body
 	}
-	if !x.readExact() || !x.mayUpload() || !x.openBody(x.server.options.BulkBodyBytesMax) {
+	if !x.readExact() || !x.readTaken() || !x.mayUpload() || !x.openBody(x.server.options.BulkBodyBytesMax) {
 		return
 	}
 	first, err := x.firstByte()
@@ -107,7 +107,7 @@ func (x *exchange) postOne() {
 		return
 	}
 	x.server.rejected.Read.Add(1)
-	change, f := decode.Change(x.text, x.expiries(), x.server.order(x.asked.OrderBy), nil)
+	change, f := decode.Change(x.text, x.expiries(), x.server.order(x.asked.OrderBy))
 	if !x.faultless(f) {
 		x.countRejected(f.Cause())
 		return
@@ -117,6 +117,7 @@ func (x *exchange) postOne() {
 		x.countRejected(rejected.Forbidden)
 		return
 	}
+	change.NoteTaken(x.taken)
 	if x.isTimely() {
 		x.write(change)
 	}
@@ -167,7 +168,7 @@ func (s *Server) writeProblem(status fsm.Status, err error, token string) (kind 
 		kind = problem.SegmentsFull
 		s.rejected.Add(rejected.Counts{rejected.SegmentsFull: 1}, token)
 	case status == fsm.SuppressionsFull:
-		return problem.Refused, "the user was not erased, because the shard has reached its limit of suppressed users: erase the user without suppress, or add shards with headcount split", 0
+		return problem.Refused, "the user was not erased, because the shard has reached its limit of suppressed users: add shards with headcount split", 0
 	case status == fsm.OutOfRange: // not with a lifetime that the configuration allows
 		kind = problem.NotApplied
 	default:

@@ -82,7 +82,7 @@ func (c *growCommand) eraseSingly(ctx context.Context, w *watched, first int) (m
 
 // eraseFile runs the command, and returns the users per second.
 func (c *growCommand) eraseFile(ctx context.Context, w *watched, path string, leavers int, leader string) (float64, error) {
-	command := exec.CommandContext(ctx, c.nodes.Program, "erase", "--json", "--url", strings.Join(w.cluster.URLs(), ","), path)
+	command := exec.CommandContext(ctx, c.nodes.Program, "erase", "--suppress", "none", "--json", "--url", strings.Join(w.cluster.URLs(), ","), path)
 	command.Stderr = w.found.Progress
 	killed, left := make(chan error, 1), uint64(w.people.Sizes()[0]+w.added[0].Load())
 	watching, stop := context.WithCancel(ctx)

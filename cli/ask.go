@@ -78,7 +78,7 @@ func putCommand() *cobra.Command {
 			return statusOf(headcount.Put(ctx, client.Membership{ID: args[0], Segment: args[1], Expiry: expiry}))
 		})
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
-	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m, or never (default: the cluster's write.default_lifetime)")
+	c.Flags().StringVar(&in, "expires-in", "", "`length` of the membership, such as 30d or 1h30m, or never (default: never in a protected segment, and otherwise the cluster's write.default_lifetime)")
 	c.Flags().StringVar(&at, "expires-at", "", "`instant` at which the membership ends, such as 2027-12-28T13:20:00Z, or in Unix seconds")
 	return c
 }

@@ -22,7 +22,7 @@ func TestDevTakesAnySetting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if c.Write.ExpiryStep != time.Hour || !slices.Equal(c.Write.ProtectedSegments.All(), []string{"a, b", "optout"}) ||
+	if c.Write.ExpiryStep != time.Hour || !slices.Equal(c.Write.ProtectedSegments.Titles.All(), []string{"a, b", "optout"}) ||
 		c.Tick.Schedule != "@every 30s" || c.Cluster.SegmentsMax != 7 || c.Cluster.Shards != 2 {
 		t.Errorf("the file is:\n%s", file)
 	}

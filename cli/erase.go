@@ -18,26 +18,31 @@ import (
 	"headcount/tools/source"
 )
 
-const suppressUsage = "also ignore new memberships of an erased user for this `length` of time, such as 90d; never means that the suppression never ends"
+const suppressUsage = "for how long new memberships of an erased user are ignored: never (the suppression never ends), a `length` such as 90d, or none; an erasure needs it"
 
 const rmHelp = `With SEGMENT, the command ends that one membership. Without SEGMENT, it erases the user from all segments and from
-PostgreSQL. To erase the users who are listed in a file, or to get a receipt, use headcount erase.`
+PostgreSQL, and needs --suppress. A member of a protected segment stays suppressed at least until that membership would
+have expired, even with --suppress none. To erase the users who are listed in a file, or to get a receipt, use headcount erase.`
 
 const rmExample = `  headcount rm ann sports              # ann leaves one segment
-  headcount rm ann                     # ann is erased, and can be added again
-  headcount rm ann --suppress never    # ann is erased, and the suppression never ends`
+  headcount rm ann --suppress never    # ann is erased, and the suppression never ends
+  headcount rm ann --suppress none     # ann is erased, and can be added again`
+
+const suppressChoices = "--suppress never to keep them out for good, a length such as --suppress 90d, or --suppress none to let the next write or import add them again"
 
 // suppression reads --suppress. It returns 0 for none.
 func suppression(text string) (time.Duration, error) {
 	switch text {
 	case "":
+		return 0, wrongUsage("nobody was erased, because --suppress is missing: say whether erased users may come back, with %s", suppressChoices)
+	case "none":
 		return 0, nil
 	case record.NeverText:
 		return client.Forever, nil
 	}
 	length, err := lengthOf("--suppress", text)
 	if err != nil {
-		err = wrongUsage("--suppress %q: write a length of time like 90d, or never for a suppression that never ends", text)
+		err = wrongUsage("--suppress %q is not a length of time, so nobody was erased: say whether erased users may come back, with %s", text, suppressChoices)
 	}
 	return length, err
 }
@@ -46,35 +51,41 @@ func rmCommand() (c *cobra.Command) {
 	var suppress string
 	c = ask("rm ID [SEGMENT]", "remove one user from a segment, or erase the user from all segments and PostgreSQL", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			var written client.Written
-			length, err := suppression(suppress)
 			switch {
 			case args[0] == "-" && hasInput(c.InOrStdin()):
 				return nil, wrongUsage("rm takes one ID and does not read its input, so nobody was removed: use headcount erase -, or headcount import --remove --segment SEGMENT -")
-			case suppress == "" && len(args) > 1:
-				return statusOf(headcount.Delete(ctx, args[0], args[1]))
-			case len(args) > 1:
+			case len(args) == 1:
+				return statusOf(eraseUser(c, headcount, args[0], suppress))
+			case suppress != "":
 				return nil, wrongUsage("--suppress applies to all segments of a user: leave out the segment")
-			case err != nil:
-			case suppress == "":
-				written, err = headcount.Erase(ctx, args[0])
-			default:
-				written, err = headcount.Suppress(ctx, args[0], length)
 			}
-			if err == nil && written.Memberships == nil && length != client.Forever {
-				warn(c, "it is not known which memberships have ended: if one may be an opt-out, repeat this with --suppress never, which suppresses the user permanently")
-			}
-			tellEnded(c, args[0], written.Memberships)
-			if err == nil && length > 0 && length < time.Hour {
-				warn(c, fmt.Sprintf("--suppress %s is only %s: days are written like 90d", suppress, length))
-			}
-			return written.Status, err
+			return statusOf(headcount.Delete(ctx, args[0], args[1]))
 		})
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Long = c.Short + "\n\n" + rmHelp
 	c.Example = rmExample
 	c.Flags().StringVar(&suppress, "suppress", "", suppressUsage)
 	return c
+}
+
+func eraseUser(c *cobra.Command, headcount *client.Client, id, suppress string) (written client.Written, _ error) {
+	length, err := suppression(suppress)
+	if err != nil {
+		return written, err
+	}
+	if length == 0 {
+		written, err = headcount.Erase(c.Context(), id)
+	} else {
+		written, err = headcount.Suppress(c.Context(), id, length)
+	}
+	if err != nil {
+		return written, err
+	}
+	tellEnded(c, id, written.Erasure)
+	if length > 0 && length < time.Hour {
+		warn(c, fmt.Sprintf("--suppress %s is only %s: days are written like 90d", suppress, length))
+	}
+	return written, nil
 }
 
 // hasInput reports whether a file or a pipe gives anything. It waits for a pipe.
@@ -87,13 +98,20 @@ func hasInput(in io.Reader) bool {
 }
 
 // tellEnded writes to standard error, because scripts compare the output with "erased".
-func tellEnded(c *cobra.Command, id string, memberships *int64) {
-	switch {
+func tellEnded(c *cobra.Command, id string, e client.Erasure) {
+	switch memberships := e.Memberships; {
 	case memberships == nil:
 	case *memberships == 0:
 		warn(c, fmt.Sprintf("the user %+q had no membership: unless that is expected, check the spelling and the case", id))
 	default:
 		c.PrintErrln("ended", numbered(int(*memberships), "membership"))
+	}
+	switch e.OptedOutUntil {
+	case 0:
+	case client.Never:
+		c.PrintErrln("the user was in a protected segment, and is suppressed permanently")
+	default:
+		c.PrintErrln("the user was in a protected segment, and is suppressed at least until", e.OptedOutUntil.Time().UTC().Format(time.RFC3339))
 	}
 }
 
@@ -113,8 +131,8 @@ func unsuppressCommand() (c *cobra.Command) {
 }
 
 const eraseHelp = `FILE may have any format that headcount import reads, and needs only a column of IDs. All input is read and checked
-before anybody is erased. To erase one user by ID, use headcount rm ID. To take users out of one segment only, use
-headcount import --remove.`
+before anybody is erased. Unless it is a dry run, the command needs --suppress. To erase one user by ID, use headcount rm ID.
+To take users out of one segment only, use headcount import --remove.`
 
 func eraseCommand() *cobra.Command {
 	var (
@@ -127,10 +145,13 @@ func eraseCommand() *cobra.Command {
 		Use: "erase FILE...", Short: "erase the users who are listed in files from all segments and PostgreSQL",
 		Example: "  headcount erase --dry-run leavers.csv\n  headcount erase --suppress never --wait --json leavers.csv > receipt.json",
 		RunE: func(c *cobra.Command, paths []string) (err error) {
+			if o.DryRun && suppress == "" {
+				suppress = "none"
+			}
 			if o.Suppress, err = suppression(suppress); err != nil {
 				return err
 			}
-			if c.Flags().Changed("suppress") && strings.Trim(suppress, "0123456789") == "" {
+			if strings.Trim(suppress, "0123456789") == "" {
 				return wrongUsage("--suppress %q has no unit, so nobody was erased: write it like 90d, or never", suppress)
 			}
 			o.Out = c.OutOrStdout()

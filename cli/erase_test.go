@@ -59,7 +59,7 @@ func TestAFileErasesItsUsersOrNobody(t *testing.T) {
 			}
 			args := strings.Fields(c.args)
 			dry, _ := runOnText(t, "erase", long(c.text), append(args, "--dry-run")...)
-			status, said := runOnText(t, "erase", long(c.text), args...)
+			status, said := runOnText(t, "erase", long(c.text), append(args, "--suppress", "none")...)
 			if dry != status {
 				t.Errorf("the dry run has the status %d", dry)
 			}
@@ -90,7 +90,9 @@ func TestManyUsersAreErasedOnceEach(t *testing.T) {
 		status, said := runOnText(t, "erase", "id\nstays", "--suppress", length)
 		wantSaid(t, status, said, exitUsage, why)
 	}
-	status, said := runOnText(t, "erase", "id\n"+list.String()+list.String()+"u55OO\n", "--wait", "--json")
-	wantSaid(t, status, said, exitOK, `"users":5501,"memberships":5500,"withoutMemberships":1,"excluded":0,"postgres":"off","purgedBy":"`, "warning", `["u55OO"]`)
+	status, said := runOnText(t, "erase", "id\nstays")
+	wantSaid(t, status, said, exitUsage, "nobody was erased, because --suppress is missing")
+	status, said = runOnText(t, "erase", "id\n"+list.String()+list.String()+"u55OO\n", "--suppress", "none", "--wait", "--json")
+	wantSaid(t, status, said, exitOK, `"users":5501,"memberships":5500,"withoutMemberships":1,"excluded":0,"optedOut":0,"postgres":"off","purgedBy":"`, "warning", `["u55OO"]`)
 	node.wantMembers(t, members{"s": "stays"})
 }

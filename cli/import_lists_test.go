@@ -60,7 +60,7 @@ func parquetOf[Row any](t *testing.T, rows ...Row) string {
 func TestListsAddTheRightPeople(t *testing.T) {
 	node := serveEmpty(t)
 	const (
-		invisible = "email,segment\nada,optout\n\ufeffada,optout\nben\u200b,optout\n\u202a+15550100001\u202c,optout\ncy,optout\u200b\n"
+		invisible = "email,segment\nada,left\n\ufeffada,left\nben\u200b,left\n\u202a+15550100001\u202c,left\ncy,left\u200b\n"
 		scotland  = "🏴\U000e0067\U000e0062\U000e0073\U000e0063\U000e0074\U000e007f"
 		status    = "Email,First name,Status\nada,Ada,active\nben,Ben,Unsubscribed\ncy,Cy,unreachable\n"
 		deleted   = "ppid,list_id,delete,process_consent\na,44,0,\nb,44,1,\nc,44,0,\n"
@@ -85,12 +85,12 @@ func TestListsAddTheRightPeople(t *testing.T) {
 		want             members
 	}{
 		{
-			name: "invisible characters", text: invisible, want: members{"optout": "ada ben +15550100001 cy"},
+			name: "invisible characters", text: invisible, want: members{"left": "ada ben +15550100001 cy"},
 			says: []string{`[U+FEFF U+200B U+202A U+202C] around 4 names, such as "\ufeffada"`, "earlier import"},
 		},
 		{
 			name: "those verbatim", args: "--verbatim", text: invisible,
-			want: members{"optout": "ada \ufeffada ben\u200b \u202a+15550100001\u202c", "optout\u200b": "cy"},
+			want: members{"left": "ada \ufeffada ben\u200b \u202a+15550100001\u202c", "left\u200b": "cy"},
 		},
 		{name: "those in JSON", args: s, text: `{"id":"\u200e a\u2060"}`, says: []string{"U+2060"}, want: members{"s": "a"}},
 		{name: "joiners and emoji", text: "id,segment\nمی\u200cرود,👩\u200d💻\n❤️," + scotland, want: members{"👩\u200d💻": "می\u200cرود", scotland: "❤️"}},

@@ -22,7 +22,7 @@ func setCommand() (c *cobra.Command) {
 			case 1:
 				return nil, wrongUsage("VALUE is missing: write it like headcount set cluster.segments_max 20000")
 			case 2:
-				if args[0] == protectedKey {
+				if args[0] == cluster.ProtectedKey {
 					return "set", setProtected(c, headcount, args[1])
 				}
 				return "set", headcount.Set(ctx, args[0], args[1])
@@ -42,17 +42,15 @@ func setCommand() (c *cobra.Command) {
 	return c
 }
 
-const protectedKey = "write.protected_segments"
-
 // setProtected changes write.protected_segments, and warns of what a typing error would do.
 func setProtected(c *cobra.Command, headcount *client.Client, value string) error {
 	ctx := c.Context()
 	status, _ := headcount.Cluster(ctx) // a warning must not make the command fail
-	if err := headcount.Set(ctx, protectedKey, value); err != nil {
+	if err := headcount.Set(ctx, cluster.ProtectedKey, value); err != nil {
 		return err
 	}
 	now := protectedIn(value)
-	for _, title := range protectedIn(status.Settings[protectedKey]) {
+	for _, title := range protectedIn(status.Settings[cluster.ProtectedKey]) {
 		if !slices.Contains(now, title) {
 			warn(c, fmt.Sprintf("%q is not in the new list, so it is not protected", title))
 		}
@@ -65,11 +63,11 @@ func setProtected(c *cobra.Command, headcount *client.Client, value string) erro
 
 // protectedIn returns the titles in a value of write.protected_segments, or none if it is invalid.
 func protectedIn(value string) []string {
-	c, err := config.DefaultWith(protectedKey, value)
+	c, err := config.DefaultWith(cluster.ProtectedKey, value)
 	if err != nil {
 		return nil
 	}
-	return c.Write.ProtectedSegments.All()
+	return c.Write.ProtectedSegments.Titles.All()
 }
 
 // fileSettings returns the replicated settings of a node's cluster.yml. copies says whether the node copies to PostgreSQL.

@@ -35,7 +35,7 @@ func For(d time.Duration) Seconds {
 }
 
 // Membership is one user in one segment until its expiry. Give an Expiry or a Lifetime. Without either, the membership
-// has the cluster's default lifetime, which is 14 days unless it is set otherwise.
+// is permanent in a protected segment. In any other it has the cluster's default lifetime, 14 days unless it is set otherwise.
 type Membership struct {
 	ID       string      `json:"ID"`                       // the user's ID: 1 to 128 bytes of UTF-8 without control characters
 	Segment  string      `json:"segment"`                  // the segment's title, by the same rules as ID

@@ -50,7 +50,7 @@ func TestDefaultsAreShownAsTheFileHasThem(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.Cluster.Replicas, c.Cluster.SplitAt.Unstated = 3, true
+		c.Cluster.Replicas, c.Cluster.SplitAt.Unstated, c.Write.ProtectedSegments.Unstated = 3, true, true
 		if !reflect.DeepEqual(c, defaults) {
 			t.Errorf("the default of %s is shown as %q", key, shown[key])
 		}

@@ -37,7 +37,7 @@ const (
 
 	Outdated Status = 15 // not applied: the shard has changed since a load was read, or an upload cannot write the segment
 
-	Superseded Status = 16 // not applied: a newer write takes precedence: see ordered.go and upload.go
+	Superseded Status = 16 // not applied: a newer write takes precedence: see ordered.go, erase.go and upload.go
 )
 
 // The statuses that only a node gives, to a record whose batch failed. No machine ever does, and
@@ -192,8 +192,10 @@ func (st *state) applyBatch(b Batch, index uint64, news *outboxEntry) Verdict {
 		}
 		for i := range next {
 			u := &next[i]
-			verbatim := u.record.Op != OpPutRounded && !u.record.IsOrdered() && len(st.uploads) == 0 // uploads add to news themselves
+			arrived, expiry := Op(u.encoded[0]), u.record.Expiry
+			wasAlone := len(st.uploads) == 0 // uploads add to news themselves
 			s, isNews := st.applyRecord(u, news)
+			verbatim := wasAlone && u.record.Op == arrived && u.record.Expiry == expiry
 			statuses = append(statuses, s)
 			if isNews = isNews && copies; isNews {
 				news.rows++
@@ -227,14 +229,17 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 	if u.record.IsOrdered() {
 		return st.applyOrdered(u, news)
 	}
+	if u.record.Taken != 0 {
+		return st.applyTaken(u, news)
+	}
 	switch u.record.Op {
 	case OpPut, OpPutRounded, OpDelete:
 		if len(st.uploads) > 0 {
 			return st.writeThrough(u, news)
 		}
 		return st.write(u)
-	case OpErase:
-		return st.erase(u.key), true
+	case OpErase, OpSuppress:
+		return st.erase(u)
 	}
 	st.extended = true
 	isRepetition := u.record.Op == OpReplace && u.record.Number <= st.replaced
@@ -242,8 +247,6 @@ func (st *state) applyRecord(u *upcoming, news *outboxEntry) (s Status, isNews b
 		st.rewrites.note(news.index, &u.record)
 	}
 	switch u.record.Op {
-	case OpSuppress:
-		return st.suppress(u)
 	case OpUnsuppress:
 		return st.unsuppress(u.key), true // PostgreSQL may have a suppression that a restored shard lacks
 	case OpEmpty:
@@ -279,7 +282,7 @@ func (st *state) put(u *upcoming) (s Status, isNews bool) {
 		return OutOfRange, false
 	}
 	if st.suppressed != nil && st.isSuppressed(u.key) {
-		return Suppressed, false
+		return st.keepOut(u, bucket)
 	}
 	var p table.Place
 	seg, stored := st.find(u, &p)

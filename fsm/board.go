@@ -9,13 +9,14 @@ import "sync"
 // Whenever the machine's lock is free, the board agrees with the state. Its lock is taken after the machine's.
 type board struct {
 	sync.RWMutex
-	index   uint64
-	shape   Shape
-	marks   readMarks
-	full    bool              // the outbox was full; spooling may have made room since
-	titles  []string          // by the number of the segment; "" for what is not counted
-	counts  []int64           // likewise; meaningless without a title
-	numbers map[string]uint32 // by title
+	index    uint64
+	shape    Shape
+	marks    readMarks
+	settings Settings
+	full     bool              // the outbox was full; spooling may have made room since
+	titles   []string          // by the number of the segment; "" for what is not counted
+	counts   []int64           // likewise; meaningless without a title
+	numbers  map[string]uint32 // by title
 
 	// What is not posted yet. The machine's lock protects it.
 	added    []addition
@@ -58,6 +59,7 @@ func (m *Machine) post() {
 	b.Lock()
 	defer b.Unlock()
 	b.index, b.shape, b.marks = st.index, Shape{st.replaced, st.lineage.children}, st.readMarks()
+	b.settings = st.settings
 	b.full = st.outboxIsFull() || st.outbox.floods()
 	if more := len(st.numbered) - len(b.titles); more > 0 {
 		b.titles, b.counts = append(b.titles, make([]string, more)...), append(b.counts, make([]int64, more)...)
@@ -83,6 +85,13 @@ func (m *Machine) lockBoard() *board {
 	b := m.board.Load()
 	b.RLock()
 	return b
+}
+
+// Settings returns the shard's settings. It does not wait while an entry is applied.
+func (m *Machine) Settings() Settings {
+	b := m.lockBoard()
+	defer b.RUnlock()
+	return b.settings
 }
 
 // boardAt returns the board for a read at now, locked shared. It waits for the machine's lock only if the read

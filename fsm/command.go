@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"headcount/internal/record"
 )
 
 // commandVersion is the first byte of every entry. An entry of another version
@@ -134,7 +136,14 @@ type Settings struct {
 	// has them, in case PostgreSQL is set back. The tighter bound applies.
 	OutboxWindowBytesMax uint64
 	OutboxWindowSeconds  uint64 // 0: no bound on age
+
+	// HoldsErasures turns on the rules of erase.go, which nodes before version 21 do not know. Without it, nothing is Protected.
+	HoldsErasures bool
+	Protected     record.Titles // the segments that hold opt-outs
 }
+
+// protectedBytesMax is far above what a configuration may protect.
+const protectedBytesMax = 1 << 20
 
 // AppendSettings appends the entry that changes the settings.
 func AppendSettings(dst []byte, s Settings) []byte {
@@ -152,12 +161,15 @@ func (s Settings) append(dst []byte) []byte {
 	for _, v := range [...]uint64{s.Revision, s.SegmentsMax, s.OutboxBytesMax, s.HistoryPoints} {
 		dst = binary.AppendUvarint(dst, v)
 	}
-	// The window's settings are optional: older entries end before them.
-	if s.OutboxWindowBytesMax > 0 || s.OutboxWindowSeconds > 0 {
+	// The remaining settings are optional: older entries end before them.
+	if s.OutboxWindowBytesMax > 0 || s.OutboxWindowSeconds > 0 || s.HoldsErasures {
 		dst = binary.AppendUvarint(dst, s.OutboxWindowBytesMax)
 	}
-	if s.OutboxWindowSeconds > 0 {
+	if s.OutboxWindowSeconds > 0 || s.HoldsErasures {
 		dst = binary.AppendUvarint(dst, s.OutboxWindowSeconds)
+	}
+	if s.HoldsErasures {
+		dst = append(binary.AppendUvarint(dst, uint64(len(s.Protected))), s.Protected...)
 	}
 	return dst
 }
@@ -172,6 +184,10 @@ func (d *decoder) settings() (s Settings) {
 	}
 	if len(d.data) > 0 {
 		s.OutboxWindowSeconds = d.uvarint()
+	}
+	if len(d.data) > 0 {
+		s.HoldsErasures = true
+		s.Protected = record.Titles(d.bytes(d.length(protectedBytesMax), protectedBytesMax))
 	}
 	return s
 }

@@ -75,6 +75,9 @@ func (st *state) digest() uint64 {
 		st.outbox.sum, st.outbox.open.digest(), uint64(st.outbox.rows()), uint64(st.outbox.bytes()), st.outbox.acked, st.outbox.dropped,
 		st.originSum, st.historySum,
 	)
+	if s.HoldsErasures {
+		digest = mixAll(digest, bytesDigest([]byte(s.Protected)))
+	}
 	if st.extended {
 		digest = mixAll(digest, st.seedSum, st.replaced)
 	}

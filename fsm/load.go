@@ -22,11 +22,11 @@ func (st *state) load(u *upcoming, news *outboxEntry) (s Status) {
 	case op == OpLoadMember:
 		s, _ = st.put(u)
 	case op == OpLoadSuppression:
-		s, _ = st.suppress(u)
+		s = st.suppress(u)
 	case op == OpLoadLifted:
 		s = st.unsuppress(u.key)
 		if u.record.Expiry > st.time {
-			s, _ = st.suppress(u)
+			s = st.suppress(u)
 		}
 	default:
 		s = st.loadSegment(u.record.Segment, u.record.With)

@@ -30,7 +30,9 @@ func (m *model) load(r fsm.Record, heard *news) (status fsm.Status) {
 	if r.Op == fsm.OpLoadMember {
 		status, _ = m.put(membership{id, segment}, r.Expiry, r.Expiry == fsm.NeverLoaded, math.MaxUint64)
 	} else {
+		reported := m.erased // a load reports no erasure
 		status, _ = m.suppress(id, r.Expiry, r.Expiry == fsm.NeverLoaded)
+		m.erased = reported
 	}
 	return status
 }

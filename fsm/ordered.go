@@ -18,7 +18,7 @@ import (
 // A put whose expiry has passed is not remembered. It cannot end the membership of an older put, so if it kept a later
 // arrival of that one out, the result would depend on the order of arrival.
 //
-// state.order is nil until the first ordered record, so a shard without any pays nothing.
+// state.order is nil until the first ordered record or erasure, so a shard without any pays nothing.
 
 // IsOrdered reports whether the record has an order value.
 func (r *Record) IsOrdered() bool { return r.Window > 0 }
@@ -38,15 +38,17 @@ func (st *state) applyOrdered(u *upcoming, news *outboxEntry) (s Status, isNews 
 	r.Window = 0
 	arrived := order.Value{Order: r.Number, Removal: r.Op == OpDelete}
 	highest, known := st.order.Get(u.orderKey)
+	_, wasErased := st.erasedAt(u.key)
+	isRemembered := arrived.Removal || r.Expiry > st.time
 	switch {
 	case known && arrived.Before(highest), known && arrived == highest && st.isCounted(u) == arrived.Removal:
 		return Superseded, false // and its window is not renewed, or a sender that repeats itself would be kept out forever
-	case !arrived.Removal && st.order.IsMarked(func() order.Key { return orderKey(u.key, nil) }):
-		s = Superseded
+	case !arrived.Removal && wasErased:
+		s, isNews = st.supersede(u, news)
 	default:
 		s, isNews = st.applyRecord(u, news)
 	}
-	if s != SegmentsFull && s != OutOfRange && (arrived.Removal || r.Expiry > st.time) {
+	if s != SegmentsFull && s != OutOfRange && isRemembered {
 		st.order.Put(u.orderKey, arrived)
 	}
 	return s, isNews

@@ -45,6 +45,9 @@ const (
 	// Nodes before version 19 do not know the next two ops.
 	OpUnsuppress Op = 16 // end the user's suppression
 	OpLoadLifted Op = 17 // OpUnsuppress, and then OpLoadSuppression unless Expiry has passed
+
+	// opTaken is in no [Record]. In the log it stands before a put, with [Record.Taken]. Nodes before version 21 do not know it.
+	opTaken Op = 18
 )
 
 // Record is one requested change. In a decoded record, ID, Segment and With alias the buffer that it was decoded from.
@@ -62,6 +65,17 @@ type Record struct {
 	Number uint64
 
 	Upload uint64 // the ID of the upload that the record belongs to; 0: none
+
+	// Taken is when the sender took a put that it has held back since, in Unix seconds; 0: just now. See erase.go.
+	Taken int64
+}
+
+// NoteTaken sets [Record.Taken] if the record is a plain put. One that is ordered, or belongs to an upload, yields to erasures
+// by a rule of its own.
+func (r *Record) NoteTaken(at int64) {
+	if r.Op.IsPut() && !r.IsOrdered() && r.Upload == 0 {
+		r.Taken = at
+	}
 }
 
 var errRecord = errors.New("malformed record")
@@ -75,6 +89,9 @@ func AppendRecord(dst []byte, r Record) []byte {
 	if r.IsOrdered() {
 		dst = binary.LittleEndian.AppendUint64(append(dst, byte(opOrdered)), r.Number)
 		dst = binary.AppendUvarint(dst, uint64(r.Window))
+	}
+	if r.Taken != 0 {
+		dst = binary.AppendUvarint(append(dst, byte(opTaken)), uint64(r.Taken))
 	}
 	dst = append(dst, byte(r.Op))
 	switch r.Op {
@@ -132,7 +149,7 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		return nil, errRecord
 	}
 	op := Op(data[0])
-	r.Op, r.Window, r.Expiry, r.ID, r.Segment, r.Upload, data = op, 0, 0, nil, nil, 0, data[1:]
+	r.Op, r.Window, r.Expiry, r.ID, r.Segment, r.Upload, r.Taken, data = op, 0, 0, nil, nil, 0, 0, data[1:]
 	switch op {
 	case OpPut, OpPutRounded, OpSuppress:
 		expiry, n := nextExpiry(data)
@@ -157,6 +174,8 @@ func (r *Record) decode(data []byte) (rest []byte, err error) {
 		return r.decodeOrdered(data)
 	case opUploaded:
 		return r.decodeUploaded(data)
+	case opTaken:
+		return r.decodeTaken(data)
 	case OpDelete, OpErase, OpEmpty, OpUnsuppress:
 	default:
 		return nil, fmt.Errorf("%w: unknown op %d", errRecord, op)
@@ -186,6 +205,18 @@ func (r *Record) decodeOrdered(data []byte) (rest []byte, err error) {
 	}
 	rest, err = r.decode(d.data)
 	r.Number, r.Window = value, uint32(window)
+	return rest, err
+}
+
+// decodeTaken reads what follows an opTaken.
+func (r *Record) decodeTaken(data []byte) (rest []byte, err error) {
+	d := decoder{data: data}
+	taken := d.seconds()
+	if taken == 0 || len(d.data) == 0 || !Op(d.data[0]).IsPut() { // also after any earlier error
+		return nil, fmt.Errorf("%w: taken", errRecord)
+	}
+	rest, err = r.decode(d.data)
+	r.Taken = taken
 	return rest, err
 }
 

@@ -44,6 +44,14 @@ func uploadShard(t testing.TB) *shard {
 	return s
 }
 
+// guardedShard adds protected segments, and an erasure that has ended an opt-out.
+func guardedShard(t testing.TB) *shard {
+	s := uploadShard(t)
+	s.guard()
+	s.write(noon, erase("ann"))
+	return s
+}
+
 // keptShards returns the state that each snapshot in testdata holds. There is one of each format, and those of child and of
 // format 8 come from a prepared split. Never write these files anew: add one for a new format, from the release that brings it.
 func keptShards(t testing.TB) map[string]*shard {
@@ -51,7 +59,7 @@ func keptShards(t testing.TB) map[string]*shard {
 	return map[string]*shard{
 		"snapshot.v5": busyShard(t), "snapshot.v6": listShard(t), "snapshot.v7": splitShard(t), "snapshot.v8": child,
 		"snapshot.v9": listShard(t), "child.v9": child, "snapshot.v10": permanentShard(t), "snapshot.v11": orderedShard(t),
-		"snapshot.v12": uploadShard(t),
+		"snapshot.v12": uploadShard(t), "snapshot.v13": guardedShard(t),
 	}
 }
 

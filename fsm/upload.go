@@ -94,7 +94,7 @@ func (st *state) applyUploaded(u *upcoming, news *outboxEntry) (s Status, isNews
 	default:
 		up.tally.Memberships++
 		if st.hasTombstone(up.erased, u.key) {
-			return Superseded, false
+			return st.supersede(u, news)
 		}
 		return st.applyRecord(u, news)
 	}

@@ -109,7 +109,7 @@ func TestRowSecurityCausesErrors(t *testing.T) {
 	a.awaitList(a.Nodes[0], 503, "row-level security")
 	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 1, "row-level security")
 	harness.Command(t, "export", "--dsn", a.dsn+"&row_security=on").Want(t, 0, "")
-	a.command("rm", "ann").Want(t, 0, "")
+	a.command("rm", "ann", "--suppress", "none").Want(t, 0, "")
 	a.awaitFailure("row-level security")
 	a.execute(`CREATE POLICY everything ON users USING (true)`)
 	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 0, "")
@@ -136,7 +136,7 @@ func TestShardsAndReadersSharePgBouncersDefaultPool(t *testing.T) {
 	a.read()
 	workload.WriteMany(t, a.Nodes[0], "u", 500, workload.Model{})
 	a.awaitNumber(`SELECT count(DISTINCT id) FROM users`, 501)
-	a.command("rm", "ann").Want(t, 0, "")
+	a.command("rm", "ann", "--suppress", "none").Want(t, 0, "")
 	a.awaitNumber(`SELECT count(DISTINCT id) FROM users`, 500)
 	a.awaitList(a.Nodes[0], 200, "")
 }
@@ -147,7 +147,7 @@ func TestFollowersRefuseReadersOnlyWhileTheCopyLacksAConnection(t *testing.T) {
 	a.start(3, 1)
 	follower := harness.AllBut(a.Nodes, a.LeaderOf(0))[0]
 	a.execute(`REVOKE DELETE ON users FROM nodes`) // the copy connects anew after each failure
-	a.command("rm", "ann").Want(t, 0, "")
+	a.command("rm", "ann", "--suppress", "none").Want(t, 0, "")
 	a.awaitFailure("permission denied")
 	if err := harness.WantReply("GET", follower.Base+"/changes", "", 200, ""); err != nil {
 		t.Error(err)

@@ -173,7 +173,7 @@ func TestChangesForgetAnErasedUser(t *testing.T) {
 	follow.Watch(t, n, "vip")
 	putInVIP(t, n, id, "stays")
 	behind := awaitChanges(t, n, "", id+" entered", "stays entered")
-	harness.Command(t, "rm", id, "--url", n.Base).Want(t, 0, "erased")
+	harness.Command(t, "rm", id, "--suppress", "none", "--url", n.Base).Want(t, 0, "erased")
 	informed := awaitChanges(t, n, behind, id+" left removed", id+" erased")
 	if !isInDump(t, id, database) {
 		t.Fatal("a dump lacks the ID while the feed has it")

@@ -28,7 +28,7 @@ func TestACheckDoesNotPassAStuckOrRefusedErasure(t *testing.T) {
 	s.stall("true")
 	var erased client.UnixSeconds
 	harness.WaitLogged(t, s.Nodes, "waits for the writes that are on their way", func() {
-		s.run("rm", "ann").Want(t, 0, "")
+		s.run("rm", "ann", "--suppress", "none").Want(t, 0, "")
 		erased = client.At(time.Now())
 	})
 	wantNotEqual := func(state string) {

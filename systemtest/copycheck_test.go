@@ -92,7 +92,7 @@ func TestChangedRowsAreFoundUnderWrites(t *testing.T) {
 	s.await(http.MethodGet, "/segments/right/users", "", http.StatusOK, `"next":null}`)
 	s.run("members", "news").Want(t, 0, "this list may lack members")
 
-	s.run("rm", "stranger").Want(t, 0, "")
+	s.run("rm", "stranger", "--suppress", "none").Want(t, 0, "")
 	s.put("vip", "never", "exchanged")
 	s.put("optout", "never", "hot")
 	s.put("news", "30d", "shortened")

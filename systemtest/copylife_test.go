@@ -150,7 +150,7 @@ func TestADumpIsLoadedWhileTheNodesRun(t *testing.T) {
 
 	postgres.LoadSlowly(t, s.database, dump, func(pause int) {
 		if pause == 0 {
-			s.run("rm", "erased").Want(t, 0, "")
+			s.run("rm", "erased", "--suppress", "none").Want(t, 0, "")
 			s.AwaitFinding(finding.PostgresReplaced, "n1")
 		}
 		s.put("other", "30d", fmt.Sprint("u", pause))
@@ -224,7 +224,7 @@ func TestASetBackDatabaseListsNobodyUntilItIsRefilled(t *testing.T) {
 	s.put("vip", "30d", "erased", "stays")
 	s.awaitMembers("erased", "stays")
 	dump := postgres.Script(t, s.database)
-	s.run("rm", "erased").Want(t, 0, "")
+	s.run("rm", "erased", "--suppress", "none").Want(t, 0, "")
 	s.awaitMembers("stays")
 	s.await(http.MethodGet, "/cluster", "", http.StatusOK, `"outboxRows":0`)
 	s.Pause(s.Nodes[0])
@@ -277,7 +277,7 @@ func TestADatabaseFromBeforeAResyncHasAGap(t *testing.T) {
 	s.put("vip", "30d", "erased", "renewed")
 	s.awaitMembers("erased", "renewed")
 	restore, dump := s.backUp(), postgres.Script(t, s.database)
-	s.run("rm", "erased").Want(t, 0, "")
+	s.run("rm", "erased", "--suppress", "none").Want(t, 0, "")
 	s.put("vip", "never", "added", "renewed")
 	s.awaitMembers("added", "renewed")
 	restore()
@@ -310,6 +310,6 @@ func TestAReceiverSkipsNothingAfterAFailover(t *testing.T) {
 	postgres.Load(t, s.database, standby)
 	s.StartAll()
 	s.put("vip", "30d", "third")
-	s.run("rm", "first").Want(t, 0, "")
+	s.run("rm", "first", "--suppress", "none").Want(t, 0, "")
 	s.crm.Await(0, "second", "third")
 }

@@ -68,7 +68,7 @@ var databaseFaults = map[string]func(*life) (strike func()){
 			if named := l.AwaitFinding(finding.PostgresDiffers, ""); !strings.Contains(named.Message, `["constants"]`) {
 				l.t.Error(named.Message)
 			}
-			l.run("rm", "stranger").Want(l.t, 0, "")
+			l.run("rm", "stranger", "--suppress", "none").Want(l.t, 0, "")
 			l.put("constants", "never", "constant")
 			l.AwaitNoFinding(finding.PostgresDiffers)
 		}

@@ -42,13 +42,13 @@ func TestAnErasureSaysWhatItDid(t *testing.T) {
 	s := startOptOutSite(t, 3)
 	wantText(t, s.shell(`printf 'ann\nbob\n' | headcount rm -`), `nobody was removed.*headcount erase.*import --remove.*status 2`)
 	wantText(t, s.shell(`headcount rm - </dev/null`), `erased.*status 0`)
-	s.run("rm", "Ann").Want(t, 0, `"Ann" had no membership`)
+	s.run("rm", "Ann", "--suppress", "none").Want(t, 0, `"Ann" had no membership`)
 
 	for _, n := range s.Nodes { // two of them forward
 		s.put("buyers", "30d", "bob")
 		s.put("optout", "never", "bob")
 		harness.WaitSaying(t, "reachable", "saved", "list", "--url", n.Base)
-		got := harness.Command(t, "rm", "bob", "--url", n.Base)
+		got := harness.Command(t, "rm", "bob", "--suppress", "none", "--url", n.Base)
 		got.Want(t, 0, "ended 2 memberships")
 		if got.Want(t, 0, `"optout", which the saved audience "reachable" excludes`); got.Stdout != "erased\n" {
 			t.Errorf("a script reads %q", got.Stdout)
@@ -79,12 +79,12 @@ func TestErasureWaitsForPostgresAndFailsIfARowRemains(t *testing.T) {
 	postgres.Execute(t, s.database, `CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN PERFORM pg_sleep(1); RETURN OLD; END';
 		CREATE TRIGGER slow BEFORE DELETE ON users FOR EACH ROW EXECUTE FUNCTION slow();
 		CREATE TABLE sent (id text, segment text, FOREIGN KEY (id, segment) REFERENCES users); INSERT INTO sent VALUES ('ann', 'buyers')`)
-	s.run("erase", "--wait", "--json", harness.WriteInput(t, "cy.csv", "id\ncy\n")).Want(t, 0, `"postgres":"deleted","purgedBy":"`)
+	s.run("erase", "--suppress", "none", "--wait", "--json", harness.WriteInput(t, "cy.csv", "id\ncy\n")).Want(t, 0, `"postgres":"deleted","purgedBy":"`)
 	if rows := postgres.Number(t, s.database, `SELECT count(*) FROM users WHERE id = 'cy'`); rows > 0 {
 		t.Errorf("%d rows remain", rows)
 	}
 	postgres.Execute(t, s.database, `DROP TRIGGER slow ON users`)
-	got := s.run("erase", "--wait", "--json", harness.WriteInput(t, "both.csv", "id\nann\nbob\n"))
+	got := s.run("erase", "--suppress", "none", "--wait", "--json", harness.WriteInput(t, "both.csv", "id\nann\nbob\n"))
 	got.Want(t, 1, `"postgres":"remaining","remaining":1}`)
 	got.Want(t, 1, `such as ["ann"]`)
 }

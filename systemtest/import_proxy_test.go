@@ -74,7 +74,7 @@ func TestReleasedCommandReplacesWithoutAnUpload(t *testing.T) {
 	drafts := make(chan string, 1)
 	eraseBob := sync.OnceFunc(func() {
 		drafts <- draftOf(t, s.Nodes[0])
-		s.run("rm", "bob")
+		s.run("rm", "bob", "--suppress", "none")
 	})
 	proxy := s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if strings.HasPrefix(r.URL.Path, "/uploads") {

@@ -102,7 +102,7 @@ func TestMemoryFull(t *testing.T) {
 		t.Errorf("%d users were sent until 2 MiB were full", user)
 	}
 	harness.Command(t, "put", "u1", "small", "--url", base).Want(t, 1, "2 MiB of the 16 MiB that node n3 has")
-	harness.Command(t, "rm", "u1", "--url", base).Want(t, 0, "erased")
+	harness.Command(t, "rm", "u1", "--suppress", "none", "--url", base).Want(t, 0, "erased")
 	harness.Command(t, "empty", "large", "--url", base).Want(t, 0, "emptied")
 	harness.WaitSaying(t, "created", "put", "u1", "small", "--url", base)
 }

@@ -93,7 +93,7 @@ func TestAStreamKeepsAnOptOutThatFollowsAnErasure(t *testing.T) {
 	fmt.Fprint(stream, "user_id\nfirst\n")
 	fmt.Fprint(list, "user_id\n"+others)
 	s.await(http.MethodGet, "/segments/optout/count", "", http.StatusOK, `"usersCount":2`)
-	s.run("rm", "ann").Want(t, 0, "erased")
+	s.run("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
 
 	fmt.Fprint(list, "ann\n"+others)
 	harness.Eventually(t, time.Minute, "the warning", func() error {
@@ -222,7 +222,7 @@ func TestAnErasureEndsAlthoughTheDatabaseCannotStoreAnID(t *testing.T) {
 	s := &site{Cluster: harness.NewCluster(t, 1, harness.Settings{PostgresURL: address.String()}), t: t}
 	s.StartAll()
 	s.put("buyers", "30d", "Åse", "łukasz")
-	s.run("erase", "--wait", "--json", harness.WriteInput(t, "leavers.csv", "id\nÅse\nłukasz\n")).Want(t, 0, `"postgres":"deleted"`)
+	s.run("erase", "--suppress", "none", "--wait", "--json", harness.WriteInput(t, "leavers.csv", "id\nÅse\nłukasz\n")).Want(t, 0, `"postgres":"deleted"`)
 }
 
 func TestADryRunFailsWhereTheRunWould(t *testing.T) {

@@ -64,7 +64,7 @@ func TestAProxyThatDecodesPathsChangesNoRequest(t *testing.T) {
 	}
 	run("get", "/q3Zk=").Want(t, 0, "vip")
 	run("get", "u3", "/vip").Want(t, 0, "2")
-	run("rm", "/q3Zk=").Want(t, 0, "erased")
+	run("rm", "/q3Zk=", "--suppress", "none").Want(t, 0, "erased")
 	run("rm", "a/b", "--suppress", "never").Want(t, 0, "")
 	run("rm", "u1", "../../u1").Want(t, 0, "deleted")
 	run("rm", "u2", "a/b").Want(t, 0, "deleted")

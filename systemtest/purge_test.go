@@ -111,7 +111,7 @@ func TestErasedUserLeavesAllFiles(t *testing.T) {
 			// With the setting in force from the start. A write that is refused has the ID too.
 			harness.Command(t, "put", id, "vip", "--url", base).Want(t, 0, "suppressed")
 			harness.Command(t, "put", "too-"+id, "vip", "--url", base).Want(t, 0, "created")
-			harness.Command(t, "rm", "too-"+id, "--url", base).Want(t, 0, "erased")
+			harness.Command(t, "rm", "too-"+id, "--suppress", "none", "--url", base).Want(t, 0, "erased")
 			wantNoTraces(time.Now().Add(purgeWithin), c.Nodes...)
 			workload.Verify(t, c.Nodes, want, 60, database)
 		})

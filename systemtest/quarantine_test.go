@@ -45,7 +45,7 @@ func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {
 	s := startSyncedSite(t, postgres.NewDatabase(t))
 	postgres.Execute(t, s.database, `CREATE TABLE sent (id text, segment text, FOREIGN KEY (id, segment) REFERENCES users);
 		INSERT INTO sent VALUES ('ann', 'buyers')`)
-	s.run("rm", "ann").Want(t, 0, "erased")
+	s.run("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
 	s.awaitCopy()
 	s.run("copied").Want(t, 0, "quarantined")
 	s.wantSyncRefused(`"vip" is as it was`, 2)

@@ -75,7 +75,7 @@ func TestResyncAfterARestore(t *testing.T) {
 
 	suppressed := suppressMany(t, n, "before", want)
 	headcount("split", "4").Want(t, 0, "")
-	headcount("rm", "before-50").Want(t, 0, "erased")
+	headcount("rm", "before-50", "--suppress", "none").Want(t, 0, "erased")
 	headcount("rm", "before-51", workload.Segments[0]).Want(t, 0, "deleted")
 	want.Forget("before-50")
 	want.Forget("before-51")

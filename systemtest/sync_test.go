@@ -46,7 +46,7 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 	})).Want(t, 1, `nobody was added to "vip"`)
 
 	t.Log("a user is erased after being listed")
-	erase := sync.OnceFunc(func() { s.run("rm", "cy") })
+	erase := sync.OnceFunc(func() { s.run("rm", "cy", "--suppress", "none") })
 	syncAt(s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == "/users" {
 			erase()
@@ -101,7 +101,7 @@ func TestOtherSegmentsGoOnDuringAReplacement(t *testing.T) {
 	s.run("import", "--expires-in", "30d", "--replace", "--segment", "list", "--full-speed", file).Want(t, 0, "replaced")
 	s.await(http.MethodGet, "/copy", "", http.StatusOK, `"changing"`)
 	s.put("vip", "30d", "cy")
-	s.run("rm", "bob").Want(t, 0, "")
+	s.run("rm", "bob", "--suppress", "none").Want(t, 0, "")
 	s.awaitMembers("ann", "cy")
 	s.crm.Await(0, "ann", "cy")
 	s.await(http.MethodGet, "/segments/list/users", "", http.StatusServiceUnavailable, "being emptied or replaced")

@@ -54,7 +54,7 @@ func TestAnImportUndoesNothingThatCameLater(t *testing.T) {
 	s := startSite(t, harness.Settings{})
 	s.interrupting("/users?upload", func() {
 		s.await(http.MethodPost, "/users?order_by=at", `{"ID":"di","segment":"vip","at":7}`, http.StatusCreated, "")
-		s.run("rm", "bob")
+		s.run("rm", "bob", "--suppress", "none")
 		s.run("rm", "cy", "vip")
 	}, importing(t, "ann,a bob,a ann,vip bob,vip cy,vip", "--replace")...).Want(t, 0, "kept 1 addition, 1 removal and 1 erasure")
 	s.awaitMembers("ann", "di")
@@ -72,7 +72,7 @@ func TestAnImportUndoesNothingThatCameLater(t *testing.T) {
 	s.awaitMembers("ann", "ed")
 
 	t.Log("a plain import")
-	s.interrupting("/users?upload", func() { s.run("rm", "ed") }, importing(t, "ed,vip fay,vip")...).Want(t, 0, "kept 1 erasure")
+	s.interrupting("/users?upload", func() { s.run("rm", "ed", "--suppress", "none") }, importing(t, "ed,vip fay,vip")...).Want(t, 0, "kept 1 erasure")
 	s.awaitMembers("ann", "fay")
 
 	t.Log("a newer list wins, and so does an emptying")
@@ -95,7 +95,7 @@ func TestAnImportUndoesNothingThatCameLater(t *testing.T) {
 	t.Log("a round writes an erased user nowhere, so it may be killed at any time")
 	harness.Command(t, "saved", "sync", "r", "--to", "vip", "--url", s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == "/users" {
-			s.run("rm", "next")
+			s.run("rm", "next", "--suppress", "none")
 			defer s.await(http.MethodGet, "/users/next?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
 		}
 		node.ServeHTTP(w, r)
@@ -110,7 +110,7 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 		t.Fatal(err)
 	}
 	named := sync.OnceFunc(func() {
-		s.run("rm", "bob")
+		s.run("rm", "bob", "--suppress", "none")
 		s.put("vip", "30d", "al")
 		harness.WriteText(t, "id,expiry\nann,never\nbob,never\n", pipe)
 	})
@@ -133,7 +133,7 @@ func TestAnErasureStandsWhileASourceIsSilentOrAnImportRests(t *testing.T) {
 		}
 		node.ServeHTTP(w, r)
 	}))...).Want(t, 1, "start the import again")
-	s.run("rm", "cy")
+	s.run("rm", "cy", "--suppress", "none")
 	s.run(command...).Want(t, 0, "kept 1 erasure")
 	s.awaitMembers("al", "ann", "di")
 }
@@ -253,7 +253,7 @@ func TestAReceiverForgetsAUserWhoseErasureOvertakesARepeatedReplacement(t *testi
 	s.run("import", "--replace", "--segment", "vip", "--expires-in", "never", file).Want(t, 0, "replaced")
 	s.awaitList(members)
 	restore()
-	s.run("rm", "u7").Want(t, 0, "erased")
+	s.run("rm", "u7", "--suppress", "none").Want(t, 0, "erased")
 	delete(members, "u7")
 	harness.Eventually(t, time.Minute, "the erasure", func() error {
 		return postgres.TryExecute(s.database, `SELECT 1 / count(*) FROM headcount_cursor WHERE aside -> 'through' > aside #> '{jobs,0,entry}'`)

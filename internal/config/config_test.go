@@ -63,7 +63,7 @@ func TestRepositoryFileIsTheDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := config.Default()
-	want.Cluster.SplitAt.Unstated = false
+	want.Cluster.SplitAt.Unstated, want.Write.ProtectedSegments.Unstated = false, false
 	want.Nodes = []config.Node{
 		{ID: "n1", HTTP: "127.0.0.1:8000", Peer: "127.0.0.1:8010", Gossip: "127.0.0.1:8020", Data: "data/n1"},
 		{ID: "n2", HTTP: "127.0.0.1:8001", Peer: "127.0.0.1:8011", Gossip: "127.0.0.1:8021", Data: "data/n2"},

@@ -56,7 +56,7 @@ func keys(c *Config) []key {
 			value("expiry_step", &c.Write.ExpiryStep, wholeSeconds(0, tenYears)),
 			text("expiry_step_applies_to", &c.Write.ExpiryStepAppliesTo, oneOf(StepForLifetimes, StepForAll)),
 			value("order_window", &c.Write.OrderWindow, wholeSeconds(time.Second, 7*day)),
-			words("protected_segments", &c.Write.ProtectedSegments, parseTitleSet),
+			words("protected_segments", &c.Write.ProtectedSegments, parseProtected),
 		),
 		section("tick",
 			text("schedule", &c.Tick.Schedule, checkSchedule),

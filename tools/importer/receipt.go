@@ -19,7 +19,8 @@ type Receipt struct {
 	Memberships        int64 `json:"memberships"`
 	WithoutMemberships int64 `json:"withoutMemberships"`  // users
 	Uncounted          int64 `json:"uncounted,omitempty"` // users of whom it is not known how many memberships have ended
-	Excluded           int64 `json:"excluded"`            // users who were in a segment that a saved audience excludes
+	Excluded           int64 `json:"excluded"`            // users who were in an unprotected segment that a saved audience excludes
+	OptedOut           int64 `json:"optedOut"`            // users who were in a protected segment, and so are suppressed
 
 	Suppressed string `json:"suppressed,omitempty"` // for how long
 
@@ -65,6 +66,9 @@ func (e *eraser) count(id string, erasure client.Erasure) {
 		r.WithoutMemberships++
 		e.absent = appendShown(e.absent, id)
 	}
+	if erasure.OptedOutUntil != 0 {
+		r.OptedOut++
+	}
 	if erasure.Excluded != "" {
 		r.Excluded++
 		e.opted = cmp.Or(e.opted, erasure.Excluded)
@@ -97,17 +101,17 @@ func (e *eraser) tellErased(took time.Duration) {
 	if r.Suppressed != "" {
 		e.say("they are suppressed %s", r.Suppressed)
 	}
+	if r.OptedOut > 0 && e.suppress != client.Forever {
+		e.say("%d of them had a membership in a protected segment, and are suppressed at least until that would have expired", r.OptedOut)
+	}
 	if r.WithoutMemberships > 0 {
 		e.say("warning: %d of them had no membership, such as %q: unless they were erased or had expired before, check the spelling and the case", r.WithoutMemberships, e.absent)
 	}
 	if r.Uncounted > 0 {
 		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure", r.Uncounted)
 	}
-	if r.Uncounted > 0 && r.Excluded == 0 && e.suppress != client.Forever {
-		e.say("warning: it is not known whether opt-outs have ended for those users: to keep such users from being added again, run the command again with --suppress %s", record.NeverText)
-	}
 	if r.Excluded > 0 && e.suppress != client.Forever {
 		e.say("warning: %d of them had a membership that a saved audience excludes, such as in %q, so they may enter that audience if they are added again: "+
-			"run the command again with --suppress %s", r.Excluded, e.opted, record.NeverText)
+			"if it holds opt-outs, run the command again with --suppress %s, and add the segment to write.protected_segments", r.Excluded, e.opted, record.NeverText)
 	}
 }

@@ -43,6 +43,7 @@ type Request struct {
 	Strict      bool // one rejected record fails the whole request
 	Order       decode.Order
 	Upload      upload.ID            // of all records; 0: none
+	Taken       int64                // of all records, see [fsm.Record.Taken]
 	QueueBytes  int                  // bounds the [QueuedBytes] of a chunk, unless it has only one record; 0: nothing does
 	Expiries    func() record.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
@@ -59,8 +60,8 @@ type Reader struct {
 	numbers  []uint64 // numbers[i] is the number of records[i] in the body
 	queued   int      // the [QueuedBytes] of records
 	statuses []fsm.Status
-	titles   [][]byte      // of the last record
-	bounds   record.Bounds // of the chunk being read
+	changes  decode.Changes // of the last record
+	bounds   record.Bounds  // of the chunk being read
 }
 
 // Run reads a body and writes its records. Without a writer they are only checked.
@@ -117,34 +118,30 @@ func (b *Reader) begin() {
 // add takes one record into the chunk, or rejects it.
 func (b *Reader) add(text []byte) {
 	b.tally.number++
-	b.titles = b.titles[:0]
-	change, f := decode.Change(text, b.bounds, b.request.Order, &b.titles)
-	if f.Found() {
+	if f := b.changes.Decode(text, b.bounds, b.request.Order); f.Found() {
 		b.tally.rejectFault(b.tally.number, f)
 		return
 	}
+	change, titles := &b.changes.Common, b.changes.Titles
 	change.Upload = uint64(b.request.Upload)
+	change.NoteTaken(b.request.Taken)
 	if b.request.Upload.Replaces() && !change.Op.IsPut() {
 		b.tally.reject(b.tally.number, rejected.Malformed, "an upload of the kind replace takes no removals: leave the user out of the list")
 		return
 	}
-	if change.Segment != nil {
-		b.titles = append(b.titles, change.Segment)
-	} else {
-		b.tally.listed = true
-	}
-	if reason := permit.Write(b.request.Who, change.Op, b.titles...); reason != "" {
+	b.tally.listed = b.tally.listed || b.changes.IsListed
+	if reason := permit.Write(b.request.Who, change.Op, titles...); reason != "" {
 		b.forbid(reason)
 		return
 	}
 	queued := 0
-	for _, change.Segment = range b.titles {
-		queued += QueuedBytes(&change)
+	for _, change.Segment = range titles {
+		queued += QueuedBytes(change)
 	}
 	if b.writer == nil {
 		return
 	}
-	if len(b.records)+len(b.titles) > ChunkRecordsMax || b.request.QueueBytes > 0 && b.queued+queued > b.request.QueueBytes {
+	if len(b.records)+len(titles) > ChunkRecordsMax || b.request.QueueBytes > 0 && b.queued+queued > b.request.QueueBytes {
 		if b.flush(); b.tally.stopped() {
 			b.tally.number-- // it counts as not read
 			return
@@ -152,8 +149,8 @@ func (b *Reader) add(text []byte) {
 		b.begin()
 	}
 	b.queued += queued
-	for _, change.Segment = range b.titles {
-		b.records = append(b.records, change)
+	b.records = b.changes.Append(b.records)
+	for range titles {
 		b.numbers = append(b.numbers, b.tally.number)
 	}
 }

@@ -118,7 +118,7 @@ func FuzzLines(f *testing.F) {
 				continue
 			}
 			records++
-			if _, fault := decode.Change(slices.Clone(line), fuzzBounds, decode.Order{}, new([][]byte)); fault.Found() {
+			if fault := new(decode.Changes).Decode(slices.Clone(line), fuzzBounds, decode.Order{}); fault.Found() {
 				rejected++
 			}
 		}

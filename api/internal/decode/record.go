@@ -244,19 +244,66 @@ func (r *parsedRecord) change(bounds record.Bounds, window uint32) (fsm.Record, 
 	return change, Fault{}
 }
 
-// Change returns the change that the text of a record asks for. For a record with a list of segments, the change has no segment
-// and applies to each title of the list. These are appended to titles, unless that is nil.
-func Change(text []byte, bounds record.Bounds, order Order, titles *[][]byte) (fsm.Record, Fault) {
-	r, f := decodeRecord(text, order.Key, titles)
+// Change returns the change that the text of a record asks for. For a record with a list of segments, the change has no segment.
+func Change(text []byte, bounds record.Bounds, order Order) (fsm.Record, Fault) {
+	r, f := decodeRecord(text, order.Key, nil)
 	if f.Found() {
 		return fsm.Record{}, f
 	}
-	if r.listed && titles != nil {
-		for _, title := range *titles {
-			if reason := CheckTitle(title, r.remove); reason != "" {
-				return fsm.Record{}, Fault{field: fieldTitle, reason: reason, at: r.segmentAt}
-			}
+	change, f := r.change(bounds, order.Window)
+	if r.hasDefaultExpiry() {
+		keepOptOut(&change, bounds.Protected)
+	}
+	return change, f
+}
+
+func (r *parsedRecord) hasDefaultExpiry() bool { return !r.remove && r.end == record.End{} }
+
+// keepOptOut makes a put with the default expiry permanent, if its segment is protected.
+func keepOptOut(put *fsm.Record, protected record.Titles) {
+	if protected.Has(string(put.Segment)) {
+		put.Op, put.Expiry = fsm.OpPut, record.Never
+	}
+}
+
+// Changes is what one record asks for in each of its segments. The zero value is ready, and can be used again.
+type Changes struct {
+	Common   fsm.Record // what [Changes.Append] begins with
+	Titles   [][]byte
+	IsListed bool // the record has a list of segments in place of one
+
+	permanentIn record.Titles
+}
+
+// Decode reads the text of a record. The changes are valid unless it finds a fault.
+func (c *Changes) Decode(text []byte, bounds record.Bounds, order Order) (f Fault) {
+	c.Titles = c.Titles[:0]
+	r, f := decodeRecord(text, order.Key, &c.Titles)
+	if f.Found() {
+		return f
+	}
+	for _, title := range c.Titles {
+		if reason := CheckTitle(title, r.remove); reason != "" {
+			return Fault{field: fieldTitle, reason: reason, at: r.segmentAt}
 		}
 	}
-	return r.change(bounds, order.Window)
+	if c.IsListed = r.listed; !r.listed {
+		c.Titles = append(c.Titles, r.segment)
+	}
+	if c.permanentIn = ""; r.hasDefaultExpiry() {
+		c.permanentIn = bounds.Protected
+	}
+	c.Common, f = r.change(bounds, order.Window)
+	return f
+}
+
+// Append appends the change of each segment.
+func (c *Changes) Append(dst []fsm.Record) []fsm.Record {
+	for _, title := range c.Titles {
+		dst = append(dst, c.Common)
+		change := &dst[len(dst)-1]
+		change.Segment = title
+		keepOptOut(change, c.permanentIn)
+	}
+	return dst
 }

@@ -126,18 +126,19 @@ func (s *Store) Put(k Key, v Value) {
 	s.totals.add(p.Totals, 1)
 }
 
-// Mark remembers a key without a value. Marks are rare, so [Store.IsMarked] mostly needs no lookup.
-func (s *Store) Mark(k Key) {
-	s.Put(k, Value{})
+// Mark remembers a key with an instant. Marks are rare, so [Store.Marked] mostly needs no lookup.
+func (s *Store) Mark(k Key, at int64) {
+	s.Put(k, Value{Order: uint64(at)})
 	s.header.MarkedUntil = max(s.header.MarkedUntil, s.header.Clock+s.header.Window)
 }
 
-// IsMarked reports whether a key was marked within the window. It calls key only if any was.
-func (s *Store) IsMarked(key func() Key) (marked bool) {
-	if until := s.header.MarkedUntil; until > 0 && until >= s.header.Clock {
-		_, marked = s.Get(key())
+// Marked returns the instant of a key that was marked within the window. It calls key only if any was.
+func (s *Store) Marked(key func() Key) (at int64, marked bool) {
+	if until := s.header.MarkedUntil; until == 0 || until < s.header.Clock {
+		return 0, false
 	}
-	return marked
+	v, marked := s.Get(key())
+	return int64(v.Order), marked
 }
 
 func (s *Store) adopt(number uint64, p *part) {

@@ -37,7 +37,7 @@ type Report struct {
 	// of the other node. The reply leaves them out if they are the same: that is most of what idle shards cost.
 	GroupsSum uint64 `json:"groupsSum,omitempty"`
 
-	// A request has the Revision of the sender's document. If that is outdated, the reply has the Document.
+	// Revision is that of the sender's document. If a request's is outdated, the reply has the Document.
 	Revision uint64         `json:"revision,omitempty"`
 	Document *cluster.State `json:"document,omitempty"`
 

@@ -19,6 +19,7 @@ func isRefusal(err error) bool { return errors.As(err, new(*fault.Refused)) }
 func TestWhoMayJoin(t *testing.T) {
 	type change func(*testNode, *cluster.State)
 	upgraded := func(_ *testNode, s *cluster.State) { s.Version++ }
+	notUpgraded := func(_ *testNode, s *cluster.State) { s.Version = peers.VersionMin }
 	grownTo := func(nodes int) change {
 		return func(_ *testNode, s *cluster.State) {
 			for i := 2; i <= nodes; i++ {
@@ -37,7 +38,7 @@ func TestWhoMayJoin(t *testing.T) {
 		"a node with another ID":               {peers.Hello{ID: "other"}, nil, "is other, not new"},
 		"a node with the data of a cluster":    {peers.Hello{ID: "new", Incarnation: "first"}, nil, "has the data of a cluster"},
 		"a member's ID on another disk":        {peers.Hello{ID: "n2", Version: peers.Version}, []change{grownTo(2)}, "with another data directory"},
-		"a node of the last release":           {of(peers.VersionMin), nil, ""},
+		"a node of the last release":           {of(peers.VersionMin), []change{notUpgraded}, ""},
 		"an older one":                         {of(peers.VersionMin - 1), nil, older},
 		"one that the cluster has left behind": {of(peers.Version), []change{upgraded}, older},
 		"a node too many":                      {of(peers.Version), []change{grownTo(cluster.NodesMax)}, "no more are allowed"},

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"headcount/fsm"
@@ -28,6 +29,7 @@ const (
 	forwardOutboxFull  = 5 // nothing
 	forwardNextRound   = 6 // that round uvarint, then as forwardApplied; only for a batch with a portion
 	forwardEnded       = 7 // see appendEnded, then as forwardApplied or forwardNextRound
+	forwardOptedOut    = 8 // forwardEnded with [fsm.Ended.OptedOutUntil], which no node before version 21 can meet
 )
 
 // Forward sends a batch to the node that leads a shard, where [Answer] handles it. An error that is no
@@ -89,7 +91,7 @@ func appendOutcome(dst []byte, d Delivery, err error) []byte {
 	switch {
 	case err == nil:
 		if d.Ended != nil {
-			dst = appendEnded(append(dst, forwardEnded), d)
+			dst = appendEnded(dst, d)
 		}
 		if d.NextRound > 0 {
 			dst = binary.AppendUvarint(append(dst, forwardNextRound), d.NextRound)
@@ -114,28 +116,39 @@ func appendOutcome(dst []byte, d Delivery, err error) []byte {
 	}
 }
 
-// appendEnded appends the number of erasures, and for each its memberships and its excluded title.
+// appendEnded appends its code, the number of erasures, and for each the fields of [fsm.Ended].
 func appendEnded(dst []byte, d Delivery) []byte {
+	code := byte(forwardEnded)
+	if slices.ContainsFunc(d.Ended, func(e fsm.Ended) bool { return e.OptedOutUntil != 0 }) {
+		code = forwardOptedOut
+	}
 	var each []byte
 	erasures := uint64(0)
 	for i, status := range d.Statuses {
-		if status == fsm.Erased {
-			each = wire.AppendText(binary.AppendUvarint(each, uint64(d.Ended[i].Memberships)), d.Ended[i].Excluded)
-			erasures++
+		if status != fsm.Erased {
+			continue
 		}
+		each = wire.AppendText(binary.AppendUvarint(each, uint64(d.Ended[i].Memberships)), d.Ended[i].Excluded)
+		if code == forwardOptedOut {
+			each = binary.AppendUvarint(each, uint64(d.Ended[i].OptedOutUntil))
+		}
+		erasures++
 	}
-	return append(binary.AppendUvarint(dst, erasures), each...)
+	return append(binary.AppendUvarint(append(dst, code), erasures), each...)
 }
 
 // parseOutcome decodes a leader's answer for a batch of count records.
 func parseOutcome(reply []byte, count int) (Delivery, error) {
-	if len(reply) == 0 || reply[0] != forwardEnded {
+	if len(reply) == 0 || reply[0] != forwardEnded && reply[0] != forwardOptedOut {
 		return parseStatuses(reply, count)
 	}
 	f := wire.Reader{Rest: reply[1:]} // if it is damaged, nothing is left
 	ended := make([]fsm.Ended, min(f.Number(), uint64(count)))
 	for i := range ended {
 		ended[i] = fsm.Ended{Memberships: int(f.Number()), Excluded: f.Text()}
+		if reply[0] == forwardOptedOut {
+			ended[i].OptedOutUntil = int64(f.Number())
+		}
 	}
 	d, err := parseStatuses(f.Rest, count)
 	d.setEnded(ended)

@@ -140,3 +140,6 @@ var errNotProposed = errors.New("not proposed")
 func notProposed(format string, args ...any) error {
 	return fmt.Errorf("%w: "+format, append([]any{errNotProposed}, args...)...)
 }
+
+// NotYet returns a refusal after which the sender tries again, until the batch is due.
+func NotYet(reason string) error { return notProposed("%s", reason) }
