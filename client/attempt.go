@@ -28,6 +28,8 @@ const (
 	headerWarning     = "Headcount-Warning"
 	headerExact       = "Headcount-Exact"
 	headerPath        = "Headcount-Path"
+	headerTaken       = "Headcount-Taken"
+	headerHeld        = "Headcount-Held"
 )
 
 // problemURN begins the type of every problem document of a node.
@@ -58,6 +60,7 @@ type request struct {
 	ifAbsent    bool    // the write only creates
 
 	sendBy time.Time // of a [Writer]'s batch, which gets one round: no attempt sends it later
+	taken  time.Time // when the writer took the batch's oldest change
 }
 
 func (r request) isBatch() bool { return !r.sendBy.IsZero() }
@@ -171,6 +174,10 @@ func (r request) message(ctx context.Context, base, token string) (*http.Request
 	}
 	if r.ifAbsent {
 		m.Header.Set("If-None-Match", "*")
+	}
+	if r.isBatch() {
+		m.Header.Set(headerTaken, strconv.FormatInt(r.taken.UnixMilli(), 10))
+		m.Header.Set(headerHeld, strconv.FormatInt(time.Since(r.taken).Milliseconds(), 10))
 	}
 	if isFragilePath(r.path) {
 		m.Header.Set(headerPath, r.path)

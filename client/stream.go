@@ -17,7 +17,7 @@ var newline = []byte("\n")
 type stream struct {
 	client        *Client
 	upload        string    // the upload's ID; "": none
-	sendBy        time.Time // see [request]
+	sendBy, taken time.Time // see [request]
 	allRejections bool      // see [Options.AllRejections]
 	effects       effects   // of the lines that are sent next
 	bytesMax      int       // of the next requests' bodies, unless one record alone has more
@@ -110,7 +110,7 @@ func (s *stream) note(result BulkResult) {
 // post sends one request, which begins after the records sent. Its error is a [*failure].
 func (s *stream) post(ctx context.Context, body []byte, records int64) (BulkResult, error) {
 	r := posting(fmt.Sprintf("put records %d to %d", s.sent+1, s.sent+records), "application/x-ndjson", body, s.effects)
-	r.bulk, r.sendBy = true, s.sendBy
+	r.bulk, r.sendBy, r.taken = true, s.sendBy, s.taken
 	if s.upload != "" {
 		query := url.Values{"upload": {s.upload}}
 		maps.Copy(query, r.query)

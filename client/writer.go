@@ -40,8 +40,8 @@ type WriterOptions struct {
 	DropWhenFull bool
 
 	// RetryFor is how long a change may be sent, counted from when its batch is due. It is then given up, even if it has
-	// only waited behind others, but it may wait a second for its first attempt. Keep RetryFor a minute below the cluster's
-	// write.order_window. 0: two minutes.
+	// only waited behind others, but it may wait a second for its first attempt. Keep RetryFor below nine minutes, and a
+	// minute below the cluster's write.order_window. 0: two minutes.
 	RetryFor time.Duration
 }
 
@@ -50,6 +50,9 @@ type WriterOptions struct {
 // A Writer has one bulk request under way at a time, so the changes of a membership take effect in the order in which it
 // took them. After an attempt whose outcome is unknown, it waits as [Client.WriteAll] does before it sends what that attempt
 // could undo: see "Order" in the package comment. It also retries removals, which has the same effect as sending them late.
+//
+// An addition never undoes an erasure that came after the writer took it, whoever has sent that erasure. The cluster ignores
+// such an addition, as it may one that was taken in the same batch, or within two seconds after the erasure.
 //
 // While the cluster has no memory or disk for additions, removals overtake them. An addition that would then undo its
 // removal is given up.

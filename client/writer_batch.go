@@ -130,6 +130,15 @@ func (b *batch) effects() (all effects) {
 	return all
 }
 
+// firstTaken returns when the oldest change was taken, or last repeated. The batch must have a change.
+func (b *batch) firstTaken() time.Time {
+	first := b.entries[0].taken
+	for i := range b.entries {
+		first = min(first, b.entries[i].taken)
+	}
+	return b.begun.Add(first)
+}
+
 // lines returns the body of a request with all changes.
 func (b *batch) lines() []byte {
 	body := make([]byte, 0, b.bytes)

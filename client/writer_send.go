@@ -109,7 +109,7 @@ func (s *batchSender) waits(ctx context.Context, d *delivery) bool {
 // post sends the batch until a round fails, and settles the changes that a node has answered.
 func (s *batchSender) post(ctx context.Context, d *delivery, sendBy time.Time) {
 	lines := d.lines()
-	requests := stream{client: s.client, sendBy: sendBy, allRejections: true, effects: d.effects(), bytesMax: d.bytesMax}
+	requests := stream{client: s.client, sendBy: sendBy, taken: d.firstTaken(), allRejections: true, effects: d.effects(), bytesMax: d.bytesMax}
 	err := requests.send(ctx, lines)
 
 	for _, r := range requests.total.Rejections {

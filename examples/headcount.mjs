@@ -623,6 +623,16 @@ class Backlog {
   }
 }
 
+/**
+ * Tells when the oldest entry was taken, so that no addition undoes an erasure that has come since.
+ * @param {Entry[]} entries
+ */
+function ageFields(entries) {
+  const taken = entries.reduce((oldest, entry) => Math.min(oldest, entry.taken), Infinity);
+  const held = Math.ceil(1000 * (now() - taken));
+  return `Headcount-Taken: ${Date.now() - held}\r\nHeadcount-Held: ${held}\r\n`;
+}
+
 /** @param {Entry[]} entries may have been applied */
 function doubt(entries) {
   for (const entry of entries) entry.unknown = true;
@@ -720,7 +730,7 @@ class Sender {
     const entries = batch.entries.slice(0, batch.recordsPerRequest);
     const path = batch.isOrdered ? "/users?order_by=order" : "/users";
     const body = entries.map((entry) => entry.line).join("\n");
-    const request = { method: "POST", path, fields: "Content-Type: application/x-ndjson\r\n", body };
+    const request = { method: "POST", path, fields: `Content-Type: application/x-ndjson\r\n${ageFields(entries)}`, body };
     this.#backlog.underWay = entries;
     try {
       const attempt = await this.#nodes.attempt(request, Infinity, this.#closing.signal);

@@ -662,8 +662,9 @@ class _Sender:
         records = batch.records[: batch.records_per_request]
         path = "/users?order_by=order" if batch.is_ordered else "/users"
         body = "\n".join([record.line for record in records]).encode()
+        fields = "Content-Type: application/x-ndjson\r\n" + _age_fields(records)
         try:
-            attempt = self.client._attempt(_Request("POST", path, "Content-Type: application/x-ndjson\r\n", body), self.inbox.deadline)
+            attempt = self.client._attempt(_Request("POST", path, fields, body), self.inbox.deadline)
             reply = attempt.reply or {}
             self.learn(attempt)
             if attempt.succeeded() or reply.get("rejected") == len(records):
@@ -730,6 +731,12 @@ class _Sender:
         self.inbox.held[record.is_removal].discard(record)
         if self.inbox.pid == os.getpid():
             self.writer._report(record, error)
+
+
+def _age_fields(records: list[_Record]) -> str:
+    """Tells when the oldest record was taken, so that no addition undoes an erasure that has come since."""
+    held = time.monotonic() - min([record.repeated for record in records])
+    return f"Headcount-Taken: {int(1000 * (time.time() - held))}\r\nHeadcount-Held: {int(1000 * held)}\r\n"
 
 
 def _doubt(records: list[_Record]) -> None:
