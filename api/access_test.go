@@ -90,6 +90,8 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /segments/ads-1/replace", `{"with":"news"}`, "write"},
 		{"POST /segments/news/replace", `{"with":"ads-1"}`, "write"},
 		{"POST /segments/ads-1/replace", `{"with":"ads-2"}`, "write ads"},
+		{"POST /copy/pending", `{"titles":["ads-1"],"horizon":60}`, "read ads"},
+		{"POST /copy/pending", `{"titles":["ads-1","news"],"horizon":60}`, "read"},
 		{"POST /audience/replaced", `{"q":"ads-1"}`, "read ads"},
 		{"POST /audience/replaced", `{"q":"ads-1 OR news"}`, "read"},
 		{"GET /copy", "", "read write members ads"},

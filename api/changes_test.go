@@ -76,7 +76,7 @@ func TestPagesOfChanges(t *testing.T) {
 	s.wants(t, "GET /metrics", 200, `code="410",method="GET",route="/changes"} 1`)
 	for query, words := range map[string]string{
 		"limit=10001": "to 10000:", "limit=0": "to 10000:", "wait=61": "0 to 60", "wait=-1": "0 to 60", "wait=": "0 to 60", "wait=1&wait=1": "twice",
-		"segment=": "is empty", "segment=%00": "control", "segments=a": "order, format, limit, after, segment, wait, since and change",
+		"segment=": "is empty", "segment=%00": "control", "segments=a": "order, format, limit, after, segment, wait, since, change and allow_incomplete",
 		"order=desc": "oldest or newest", "change=gone": "entered, left or erased", "since=x": "since", "format=xml": "ndjson",
 		"format=csv&limit=5": "leave out limit", "format=csv&wait=1": "leave out wait", "order=newest&wait=1": "leave out wait",
 	} {
@@ -122,11 +122,12 @@ func TestTheQueryReachesTheFeed(t *testing.T) {
 	s := serve(t, town, Options{})
 	ads := s.withTokens()["ads"]
 	for query, want := range map[string]feed.Query{
-		"after=&wait=0":                 {Prefix: "ads-", Limit: 1000},
-		"order=oldest&since=1700000000": {Prefix: "ads-", Limit: 1000, Since: 1700000000},
-		"order=newest":                  {Prefix: "ads-", Limit: 1000, Newest: true, Discreet: true},
-		"change=left":                   {Prefix: "ads-", Limit: 1000, Change: "left", Discreet: true},
-		"format=ndjson":                 {Prefix: "ads-", Limit: feed.LimitMax, Discreet: true},
+		"after=&wait=0":                    {Prefix: "ads-", Limit: 1000},
+		"order=oldest&since=1700000000":    {Prefix: "ads-", Limit: 1000, Since: 1700000000},
+		"order=newest":                     {Prefix: "ads-", Limit: 1000, Newest: true, Discreet: true},
+		"change=left":                      {Prefix: "ads-", Limit: 1000, Change: "left", Discreet: true},
+		"format=ndjson":                    {Prefix: "ads-", Limit: feed.LimitMax, Discreet: true, Current: true},
+		"format=csv&allow_incomplete=true": {Prefix: "ads-", Limit: feed.LimitMax, Discreet: true},
 		"after=now&segment=ads-a,b&segment=ads-+%2B&limit=10000&wait=1m": {After: "now", Segments: []string{"ads-a,b", "ads- +"}, Prefix: "ads-", Limit: 10000, Wait: time.Minute},
 	} {
 		if s.wants(t, "GET /changes?"+query, 200, "", ads).status != 200 {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"headcount/internal/access"
+	"headcount/internal/audience"
 	"headcount/node"
 	"headcount/pg/memberlists"
 )
@@ -15,7 +16,13 @@ import (
 // ListMembers gives pages only. Downloads are tested with PostgreSQL, in systemtest.
 func (t *town) ListMembers(_ context.Context, _ node.Read, q memberlists.Query) (*memberlists.List, error) {
 	var ids []string
-	all := t.snapshot()
+	all, sizes := t.snapshot(), map[string]int64{}
+	for key := range all {
+		sizes[key.segment]++
+	}
+	if err := q.CheckExclusions(sizes); err != nil {
+		return nil, err
+	}
 	for key := range all {
 		if key.id > q.After && q.Expr.Root.Includes(func(i int) bool { return all[membershipKey{key.id, q.Expr.Titles[i]}] > 0 }) {
 			ids = append(ids, key.id)
@@ -34,6 +41,49 @@ func (t *town) Copied(context.Context, node.Read) (memberlists.Stage, error) {
 // ReplacedSince has one replacement, of news at index 7.
 func (t *town) ReplacedSince(_ context.Context, version []node.ShardIndex, titles []string) (bool, []node.ShardIndex, error) {
 	return len(version) > 0 && version[0].Index < 7 && slices.Contains(titles, "news"), []node.ShardIndex{{Index: 8}}, t.readErr
+}
+
+// PendingSince has as many additions in each segment as the version has shards.
+func (t *town) PendingSince(_ context.Context, version []node.ShardIndex, titles []string, horizon int64) (all []audience.Pending, _ error) {
+	for _, title := range titles {
+		p := audience.Pending{Additions: int64(len(version))}
+		for key, expiry := range t.snapshot() {
+			if key.segment == title && expiry > horizon {
+				p.Members++
+			}
+		}
+		all = append(all, p)
+	}
+	return all, t.readErr
+}
+
+func (t *town) EmptyAmong(_ node.Read, _ []byte, titles []string) ([]string, error) {
+	for key := range t.snapshot() {
+		titles = slices.DeleteFunc(titles, func(title string) bool { return title == key.segment })
+	}
+	return titles, t.readErr
+}
+
+func TestPendingWritesOfSegments(t *testing.T) {
+	s := serve(t, newTown().members(60, map[string]string{"a": "u1 u2"}), Options{})
+	want := `{"segments":{"a":{"usersCount":2,"additions":1,"removals":0,"replaced":false},"b":{"usersCount":0,"additions":1,`
+	s.wants(t, `POST /copy/pending {"titles":["b","a","b"],"horizon":0}`, 200, want, "Headcount-Min-Version: 0:6")
+	s.wants(t, `POST /copy/pending {"titles":["a"],"horizon":99999999999}`, 200, `"usersCount":0`)
+	s.wants(t, `POST /copy/pending {"titles":["a"],"horizon":-1}`, 400, "Unix seconds")
+}
+
+func TestAnEmptyExclusionNeedsConsent(t *testing.T) {
+	town := newTown().members(60, map[string]string{"a": "u1 u2", "b": "u2"})
+	s := serve(t, town.saves("right", "a AND NOT b").saves("typo", "a AND NOT (b OR bb)"), Options{})
+	s.SetPolicy(Policy{MemberLists: true})
+	s.wants(t, "GET /audiences/typo/users", 409, `"code":"empty-exclusion","emptySegments":["bb"]}`)
+	s.wants(t, "GET /audiences/typo/users?allow_empty_exclusions=false", 409, "empty-exclusion")
+	s.wants(t, "GET /audiences/typo/users?allow_empty_exclusions=yes", 400, "true or false")
+	s.wants(t, "GET /audiences/typo/users?allow_empty_exclusions=true", 200, `[{"ID":"u1"}]`)
+	s.wants(t, "GET /audience/users?q=a+AND+NOT+right", 409, "is a saved audience")
+	s.wants(t, "GET /audience/users?q=a+AND+NOT+(b+AND+NOT+none)", 200, `[{"ID":"u1"}]`)
+	s.wants(t, "GET /users/u1/audiences", 200, `"audiences":["right"],"warning":`)
+	s.wants(t, `POST /users/lookup/audiences?allow_empty_exclusions=true {"ID":"u1"}`, 200, `"audiences":["right","typo"]}`)
 }
 
 func TestReplacedSinceAVersion(t *testing.T) {

@@ -65,26 +65,32 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			t.Errorf("%s %s: body described: %v, read: %v", r.method, r.pattern, described, r.body)
 		}
 		text := string(document.Paths[r.pattern][strings.ToLower(r.method)])
+		consistency := "/parameters/consistency"
+		if r.isAboutPeople() {
+			consistency = "/parameters/currentConsistency"
+		}
 		for param, described := range map[query.Params]bool{
-			query.Consistency: strings.Contains(text, "/parameters/consistency"),
-			query.MaxAge:      strings.Contains(text, "/parameters/maxAge"),
-			query.Version:     strings.Contains(text, "/parameters/minVersion"),
-			query.Limit:       strings.Contains(text, `"limit"`),
-			query.At:          strings.Contains(text, `"name": "at"`),
-			query.Until:       strings.Contains(text, `"name": "until"`),
-			query.Step:        strings.Contains(text, `"name": "step"`),
-			query.From:        strings.Contains(text, `"name": "from"`),
-			query.To:          strings.Contains(text, `"name": "to"`),
-			query.Strict:      strings.Contains(text, `"name": "strict"`),
-			query.Suppress:    strings.Contains(text, `"name": "suppress"`),
-			query.Titles:      strings.Contains(text, `"name": "titles"`),
-			query.Expression:  strings.Contains(text, `"name": "q"`),
-			query.Prefix:      strings.Contains(text, `"name": "prefix"`),
-			query.Segment:     strings.Contains(text, `"name": "segment"`),
-			query.Wait:        strings.Contains(text, `"name": "wait"`),
-			query.Since:       strings.Contains(text, `"name": "since"`),
-			query.Change:      strings.Contains(text, `"name": "change"`),
-			query.After:       strings.Contains(text, `"name": "after"`),
+			query.Consistency:     strings.Contains(text, consistency),
+			query.AllowEmpty:      strings.Contains(text, "/parameters/allowEmptyExclusions"),
+			query.AllowIncomplete: strings.Contains(text, "/parameters/allowIncomplete"),
+			query.MaxAge:          strings.Contains(text, "/parameters/maxAge"),
+			query.Version:         strings.Contains(text, "/parameters/minVersion"),
+			query.Limit:           strings.Contains(text, `"limit"`),
+			query.At:              strings.Contains(text, `"name": "at"`),
+			query.Until:           strings.Contains(text, `"name": "until"`),
+			query.Step:            strings.Contains(text, `"name": "step"`),
+			query.From:            strings.Contains(text, `"name": "from"`),
+			query.To:              strings.Contains(text, `"name": "to"`),
+			query.Strict:          strings.Contains(text, `"name": "strict"`),
+			query.Suppress:        strings.Contains(text, `"name": "suppress"`),
+			query.Titles:          strings.Contains(text, `"name": "titles"`),
+			query.Expression:      strings.Contains(text, `"name": "q"`),
+			query.Prefix:          strings.Contains(text, `"name": "prefix"`),
+			query.Segment:         strings.Contains(text, `"name": "segment"`),
+			query.Wait:            strings.Contains(text, `"name": "wait"`),
+			query.Since:           strings.Contains(text, `"name": "since"`),
+			query.Change:          strings.Contains(text, `"name": "change"`),
+			query.After:           strings.Contains(text, `"name": "after"`),
 		} {
 			if (r.query&param != 0) != described {
 				t.Errorf("%s %s: parameter %d described: %v", r.method, r.pattern, param, described)

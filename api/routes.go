@@ -68,10 +68,10 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, query: query.Read | query.At | query.Limit | query.Expression},
 		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: query.Read | query.At | query.Limit},
 		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: query.Read, byUser: true},
-		{method: "POST", pattern: "/users/lookup/audiences", serve: (*exchange).postUserAudiences, role: access.Read, body: true, query: query.Read, byUser: true},
+		{method: "POST", pattern: "/users/lookup/audiences", serve: (*exchange).postUserAudiences, role: access.Read, body: true, query: query.Read | query.AllowEmpty, byUser: true},
 		{method: "POST", pattern: "/users/lookup/rows", serve: (*exchange).postRemains, role: access.Write, global: true, body: true, query: query.Version},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
-		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read, byUser: true},
+		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read | query.AllowEmpty, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: query.Read, byUser: true},
 		{method: "DELETE", pattern: "/users", serve: (*exchange).deleteUsers, role: access.Write, global: true, audit: "erase", body: true, query: query.Suppress}, // as a POST, it would pass proxies that block erasures
 		{method: "DELETE", pattern: "/users/{ID}", serve: (*exchange).deleteUser, role: access.Write, global: true, audit: "erase", query: query.Suppress},
@@ -92,6 +92,7 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/uploads/{upload}", serve: (*exchange).getUpload, role: access.Write},
 		{method: "POST", pattern: "/uploads/{upload}/end", serve: (*exchange).postUploadEnd, role: access.Write}, // proxies block DELETE
 		{method: "GET", pattern: "/copy", serve: (*exchange).getCopy, role: access.Read | access.Write | access.Members, query: query.Read},
+		{method: "POST", pattern: "/copy/pending", serve: (*exchange).postPending, role: access.Read, body: true, query: query.Version},
 		{method: "GET", pattern: "/changes", serve: (*exchange).getChanges, role: access.Members, query: query.Changes}, // it audits pages with events
 		{method: "GET", pattern: "/watches", serve: (*exchange).getWatches, role: access.Read, query: query.Read},
 		{method: "GET", pattern: "/segments/{title}/watch", serve: (*exchange).getWatch, role: access.Read, query: query.Read},

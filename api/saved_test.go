@@ -185,7 +185,7 @@ func TestASavedCountIsScannedOnlyWhenItMustBe(t *testing.T) {
 }
 
 func TestAPrefixHidesAudiences(t *testing.T) {
-	town := newTown().members(60, map[string]string{"ads-1": "u1"})
+	town := newTown().members(60, map[string]string{"ads-1": "u1", "news": "u3"})
 	s := serve(t, town.saves("ads-mixed", "ads-1 AND NOT news").saves("ads-own", "ads-1").saves("other", "ads-1"), Options{})
 	as := s.withTokens()
 	for _, request := range []string{"GET /audiences/%s", "GET /audiences/%s/count", "GET /audiences/%s/history", "GET /audiences/%s/users", "DELETE /audiences/%s"} {

@@ -15,7 +15,7 @@ func TestRepliesWarnOfTitlesWithoutMembers(t *testing.T) {
 		for request, alwaysInBody := range map[string]bool{
 			"GET /segments/TITLE/count": false, "GET /segments/TITLE/forecast": false, "GET /segments/TITLE/history": false,
 			"GET /segments/overlap?titles=full2&titles=TITLE": false, "GET /audience/count?q=%22TITLE%22": false,
-			"GET /segments/TITLE/users": false, "GET /audience/users?q=full2+AND+NOT+%22TITLE%22": true,
+			"GET /segments/TITLE/users": false, "GET /audience/users?q=full2+OR+%22TITLE%22": true,
 			"GET /users/u2/segments/TITLE": false, "DELETE /users/u2/segments/TITLE": false, "DELETE /segments/TITLE": false,
 			"PUT /segments/TITLE/watch": true,
 		} {

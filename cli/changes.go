@@ -98,6 +98,7 @@ func changesCommand() (c *cobra.Command) {
 	f.BoolVar(&q.Newest, "newest", false, "print the newest event first")
 	f.IntVar(&limit, "limit", 0, "end after this many events")
 	f.StringVar(&format, "format", "", formatUsage+" (default: ndjson)")
+	f.BoolVar(&q.AllowIncomplete, "allow-incomplete", false, "with CSV: do not wait until PostgreSQL has the latest writes")
 	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.StringVar(&q.After, "after", "", "begin after this `cursor`; give now to skip all earlier events; ignored if --cursor-file has a cursor")
 	f.StringVar(&path, "cursor-file", "", "`file` to resume from, and to keep the cursor in")

@@ -17,12 +17,14 @@ import (
 )
 
 const exportHelp = `With --segment, --audience or --saved, the command writes one line for each user, which import --segment can read.
+
 It first waits until PostgreSQL has all acknowledged writes, and then checks each user against the cluster, so that
-erased and excluded users are left out. It therefore needs --url too, and a token needs the roles read and monitor.`
+erased and excluded users are left out. It therefore needs --url too, and a token needs the roles read and monitor.
+It fails if the expression excludes a segment without members, or if the export may lack members.`
 
 func exportCommand() *cobra.Command {
 	var (
-		o                          export.AudienceOptions
+		o                          export.Options
 		format                     string
 		segments, audiences, saved []string
 		asJSON                     bool
@@ -49,13 +51,12 @@ func exportCommand() *cobra.Command {
 			if o.Expression, err = exportedExpression(segments, audiences, saved); err != nil {
 				return err
 			}
-			switch given, everybody := c.Flags().Changed, o.Expression == "" && saved == nil; {
-			case everybody && (given("url") || given("wait")):
-				return wrongUsage("--url and --wait go with --segment, --audience or --saved: to wait before exporting all memberships, run headcount verify")
-			case everybody:
-			case o.All:
+			switch {
+			case o.All && (o.Expression != "" || saved != nil):
 				return wrongUsage("--all does not go with --segment, --audience or --saved, which export only unexpired memberships")
-			case o.NoWait && given("wait"):
+			case o.All && o.AllowIncomplete:
+				return wrongUsage("--all does not go with --allow-incomplete: the cluster cannot tell whether an expired membership was erased")
+			case o.NoWait && c.Flags().Changed("wait"):
 				return wrongUsage("give --wait or --no-wait, not both")
 			case saved != nil:
 				if o.Expression, err = savedExpression(c.Context(), o, saved[0]); err != nil {
@@ -72,8 +73,10 @@ func exportCommand() *cobra.Command {
 	f.StringArrayVar(&segments, "segment", nil, "write the users of the segment with this `title`")
 	f.StringArrayVar(&audiences, "audience", nil, "write the users of this `expression`, as for headcount audience")
 	f.StringArrayVar(&saved, "saved", nil, "write the users of the saved audience with this `name`")
-	f.DurationVar(&o.Wait, "wait", time.Minute, "with --segment, --audience or --saved: how long to wait for PostgreSQL to catch up")
-	f.BoolVar(&o.NoWait, "no-wait", false, "with --segment, --audience or --saved: export what PostgreSQL has now, without checking it against the cluster; --saved still gets its expression from the cluster")
+	f.DurationVar(&o.Wait, "wait", time.Minute, "how long to wait for PostgreSQL to catch up")
+	f.BoolVar(&o.NoWait, "no-wait", false, "export what PostgreSQL has now, unchecked, which may include erased and excluded users; only --saved then needs the cluster")
+	f.BoolVar(&o.AllowEmptyExclusions, "allow-empty-exclusions", false, allowEmptyUsage)
+	f.BoolVar(&o.AllowIncomplete, "allow-incomplete", false, allowIncompleteUsage)
 	f.StringVar(&format, "format", "ndjson", "ndjson or csv")
 	f.BoolVar(&asJSON, "json", false, "the same as --format ndjson")
 	f.BoolVar(&o.ForSpreadsheets, "for-spreadsheets", false, "with --format csv: put an apostrophe before names that a spreadsheet would evaluate or round")
@@ -82,27 +85,24 @@ func exportCommand() *cobra.Command {
 	return c
 }
 
-func runExport(ctx context.Context, o export.AudienceOptions) error {
-	switch {
-	case s3.IsURL(o.Path):
-		var summary strings.Builder // is true only once the upload is complete
-		url, out := o.Path, o.Out
-		err := s3.Replace(ctx, url, func(object io.Writer) error {
-			o.Path, o.To, o.Out = "", object, &summary
-			return runExport(ctx, o)
-		})
-		if err == nil {
-			fmt.Fprint(out, &summary)
-		}
-		return err
-	case o.Expression == "":
-		return export.Memberships(ctx, o.Options)
+func runExport(ctx context.Context, o export.Options) error {
+	if !s3.IsURL(o.Path) {
+		return export.Run(ctx, o)
 	}
-	return export.Audience(ctx, o)
+	var summary strings.Builder // is true only once the upload is complete
+	url, out := o.Path, o.Out
+	err := s3.Replace(ctx, url, func(object io.Writer) error {
+		o.Path, o.To, o.Out = "", object, &summary
+		return export.Run(ctx, o)
+	})
+	if err == nil {
+		fmt.Fprint(out, &summary)
+	}
+	return err
 }
 
 // savedExpression returns the expression of a saved audience. It never returns an empty expression, which would export everybody.
-func savedExpression(ctx context.Context, o export.AudienceOptions, name string) (string, error) {
+func savedExpression(ctx context.Context, o export.Options, name string) (string, error) {
 	headcount, err := o.As.Dial(o.URL, client.Options{})
 	if err != nil {
 		return "", err

@@ -19,7 +19,7 @@ func TestWrongExportsSayWhatToDo(t *testing.T) {
 		"--saved a --all":                 "--all does not go",
 		"--segment a --all":               "--all does not go",
 		"--segment a --wait 1s --no-wait": "not both",
-		"--wait 1s":                       "headcount verify",
+		"--all --allow-incomplete":        "was erased",
 	} {
 		var out bytes.Buffer
 		status := Main(t.Context(), strings.Fields("export --dsn postgres://127.0.0.1:1/x "+args), &out, &out)

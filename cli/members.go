@@ -17,7 +17,15 @@ import (
 
 const membersHelp = `EXPRESSION is the title of a segment, or an expression as for headcount audience. A node waits until PostgreSQL has the
 latest writes, reads the list from there, and leaves out the users whom the cluster has removed or excludes. A token needs
-the role members. If the list is cut short, the exit status is 1, and the node's log says why.`
+the role members.
+
+The command fails if the expression excludes a segment without members, or if the list may lack members. If the list is
+cut short, the exit status is 1, and the node's log says why.`
+
+const (
+	allowEmptyUsage      = "accept an audience that excludes a segment without members"
+	allowIncompleteUsage = "accept a list that may lack members, because PostgreSQL is behind or differs from the cluster"
+)
 
 func membersCommand() *cobra.Command {
 	var saved, differs bool
@@ -40,7 +48,7 @@ func membersCommand() *cobra.Command {
 			r.add(client.Differs(&differs), client.Reply(nil)) // JSON is a line for each user, also with --limit
 			defer func() {
 				if differs {
-					warn(r.Command, "this list may lack members, because PostgreSQL differs from the cluster in its segments: see headcount status")
+					warn(r.Command, "this list may lack members: see headcount status")
 				}
 			}()
 			if limit > 0 {
@@ -61,6 +69,8 @@ func membersCommand() *cobra.Command {
 	f.IntVar(&limit, "limit", 0, "print only the first users by ID, this many, up to 10,000")
 	f.StringVar(&after, "after", "", "begin after this `ID`")
 	f.StringVar(&format, "format", "", formatUsage+" (default: bare IDs)")
+	r.switchOption("allow-empty-exclusions", allowEmptyUsage, client.AllowEmptyExclusions())
+	r.switchOption("allow-incomplete", allowIncompleteUsage, client.AllowIncomplete())
 	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest additions; removals and opt-outs count at once"
 	f.Lookup("json").Usage = "the same as --format ndjson"
 	return r.Command

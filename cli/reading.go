@@ -97,6 +97,18 @@ func (r *reading) instantOption(name, usage string, d direction, option func(cli
 	instantFlag(r.Command, name, usage, d, func(at client.UnixSeconds) { r.add(option(at)) })
 }
 
+// switchOption defines a flag that gives an option if it is true.
+func (r *reading) switchOption(name, usage string, option client.ReadOption) {
+	on := r.Flags().Bool(name, false, usage)
+	run := r.RunE
+	r.RunE = func(c *cobra.Command, args []string) error {
+		if *on {
+			r.add(option)
+		}
+		return run(c, args)
+	}
+}
+
 // checkLimit refuses a --limit that was given and is not positive.
 func checkLimit(c *cobra.Command, limit int) error {
 	if c.Flags().Changed("limit") && limit < 1 {

@@ -123,20 +123,23 @@ func showHistory(h client.SavedHistory) string {
 }
 
 func savedOfCommand() *cobra.Command {
-	return read("of ID", "print the saved audiences that a user is in, one on each line",
+	r := read("of ID", "print the saved audiences that a user is in, one on each line",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
 			names, err := r.headcount.UserAudiences(ctx, args[0], r.options...)
 			return oneOnEachLine(names), err
-		}).Command
+		})
+	r.switchOption("allow-empty-exclusions", "also print the audiences that exclude a segment without members", client.AllowEmptyExclusions())
+	return r.Command
 }
 
 func savedSyncCommand() *cobra.Command {
 	var o importer.Options
 	var title string
 	var every time.Duration
+	var allowEmpty bool
 	c := &cobra.Command{
 		Use: "sync NAME", Short: "replace a segment's members with the users of a saved audience, so that you can watch who enters and leaves",
-		Example: "  headcount saved sync reachable --to reachable-now --every 5m --require-exclusions",
+		Example: "  headcount saved sync reachable --to reachable-now --every 5m",
 		RunE: func(c *cobra.Command, args []string) error {
 			if title == "" {
 				return wrongUsage("give --to SEGMENT")
@@ -144,8 +147,12 @@ func savedSyncCommand() *cobra.Command {
 				return wrongUsage("--every is negative: write it like 5m or 24h")
 			}
 			o.Out, o.WaitForCopy = c.OutOrStdout(), every > 0 // so that rounds do not pile up
+			var listing []client.ReadOption
+			if allowEmpty {
+				listing = append(listing, client.AllowEmptyExclusions())
+			}
 			for ctx, first := c.Context(), true; ctx.Err() == nil; first = false {
-				began, err := time.Now(), importer.Sync(ctx, o, args[0], title)
+				began, err := time.Now(), importer.Sync(ctx, o, args[0], title, listing...)
 				if problem, ok := errors.AsType[*client.Problem](err); every == 0 || first && ok && problem.Status < http.StatusInternalServerError {
 					return err
 				} else if err != nil && ctx.Err() == nil {
@@ -159,7 +166,7 @@ func savedSyncCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().StringVar(&title, "to", "", "the `segment` whose members are replaced")
 	c.Flags().DurationVar(&every, "every", 0, "repeat at this `interval` until interrupted, also after a failure")
-	c.Flags().BoolVar(&o.RequireExclusions, "require-exclusions", false, "change nothing while a segment that the audience excludes has no members")
+	c.Flags().BoolVar(&allowEmpty, "allow-empty-exclusions", false, allowEmptyUsage)
 	shrinkFlag(c, &o, "change nothing if the segment's count would fall by more than this `percentage`, such as 20%")
 	return c
 }

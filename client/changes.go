@@ -45,6 +45,9 @@ type ChangesQuery struct {
 	Change string      // only the events with this [Event.Change]
 	Since  UnixSeconds // only the events from this time on
 	Newest bool        // newest events first; After then leads to older events. Not for [Client.Follow]
+
+	// AllowIncomplete makes [Client.DownloadChanges] return what PostgreSQL has, without waiting for the latest writes.
+	AllowIncomplete bool
 }
 
 // ChangesPage is one page of the feed of changes.
@@ -124,6 +127,7 @@ func (q ChangesQuery) request() request {
 	length("wait", q.Wait)(&r)
 	give(r.query, "change", q.Change)
 	give(r.query, "since", int64(q.Since))
+	give(r.query, "allow_incomplete", q.AllowIncomplete)
 	if q.Newest {
 		r.query.Set("order", "newest")
 	}

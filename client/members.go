@@ -19,8 +19,9 @@ const membersSilence = 15 * time.Minute
 // Members returns a page of the IDs of an expression's users, in the order of the IDs. Pass next to [After] for the following
 // page; next is empty on the last page. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
 //
-// Members are read from PostgreSQL: [Age] tells how far PostgreSQL is behind, and [AtLeast] waits for it to catch up. Users
-// who were removed, erased or excluded before the call are never listed. A token needs the role members.
+// Members are read from PostgreSQL, once that has every write that was acknowledged before the call. Users who were removed,
+// erased or excluded before the call are never listed. See [AllowEmptyExclusions] and [AllowIncomplete] for the lists that a node
+// refuses. A token needs the role members.
 func (c *Client) Members(ctx context.Context, expression string, options ...ReadOption) (ids []string, next string, err error) {
 	var page struct {
 		Users []struct{ ID string }
@@ -70,9 +71,20 @@ func (c *Client) DownloadMembers(ctx context.Context, expression string, f Forma
 	return file, err
 }
 
-// Differs makes a listing of members set *differs to whether PostgreSQL differs from the cluster in one of the listed
-// segments, so that the list may lack members. A download may discover the difference while it runs, so read *differs after
-// the download has ended.
+// AllowEmptyExclusions makes a listing of members, and [Client.UserAudiences], accept an audience that excludes a segment without
+// members. Without it, a listing fails with a [*Problem] whose code is empty-exclusion, and a user's audiences lack that audience.
+func AllowEmptyExclusions() ReadOption {
+	return func(r *request) { r.query.Set("allow_empty_exclusions", "true") }
+}
+
+// AllowIncomplete makes a listing of members accept a list that may lack some, because PostgreSQL is behind or differs from the
+// cluster. Without it, such a listing fails with a [*Problem] whose code is list-incomplete, or its stream ends with an error.
+func AllowIncomplete() ReadOption {
+	return func(r *request) { r.query.Set("allow_incomplete", "true") }
+}
+
+// Differs makes a listing of members with [AllowIncomplete] set *differs to whether the list may lack members. A download may
+// discover that while it runs, so read *differs after the download has ended.
 func Differs(differs *bool) ReadOption {
 	return func(r *request) { r.differs = differs }
 }

@@ -201,11 +201,11 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	s.awaitNoDraft()
 
 	s.run("set", "write.protected_segments", "[]").Want(t, 0, `"optout" is not in the new list`)
-	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 0, "2 now")
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "2 now")
 	harness.Command(t, "empty", "optout", "--url", s.Nodes[2].Base).Want(t, 0, `the saved audience "reachable" excludes "optout"`)
-	s.run("saved", "sync", "reachable", "--to", "vip", "--require-exclusions").Want(t, 1, `excludes the segment "optout", which has no members`)
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 1, `excludes the segment "optout", which has no members`)
 	s.awaitMembers("ann", "cy")
-	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "--require-exclusions would stop the sync")
+	s.run("saved", "sync", "reachable", "--to", "vip", "--allow-empty-exclusions").Want(t, 0, "3 now")
 }
 
 func TestEmptyingAsksOnATerminal(t *testing.T) {

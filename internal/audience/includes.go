@@ -45,25 +45,3 @@ func (t Term) nots() (n int) {
 	}
 	return n
 }
-
-// Excluded returns the titles that stand under an odd number of NOTs somewhere. A user who leaves such a segment may enter the
-// audience.
-func (e Expr) Excluded() (titles []string) {
-	excluded := make([]bool, len(e.Titles))
-	e.Root.markExcluded(excluded, false)
-	for i, title := range e.Titles {
-		if excluded[i] {
-			titles = append(titles, title)
-		}
-	}
-	return titles
-}
-
-func (t Term) markExcluded(excluded []bool, negated bool) {
-	if t.Op == Member && negated {
-		excluded[t.Title] = true
-	}
-	for _, arg := range t.Args {
-		arg.markExcluded(excluded, negated != (t.Op == Not))
-	}
-}

@@ -11,6 +11,8 @@ const (
 	MemoryShort        Code = "memory-short"         // drafts are refused, or an upload was given up, so that other writes go on
 	DiskFull           Code = "disk-full"            // the disks of a shard's majority have no room for this kind of write
 	PathChanged        Code = "path-changed"         // a proxy has turned the path into another one
+	EmptyExclusion     Code = "empty-exclusion"      // the audience excludes a segment without members
+	ListIncomplete     Code = "list-incomplete"      // the list may lack members, and would be served to a caller who accepts that
 )
 
 // The codes of rejected records.

@@ -37,6 +37,8 @@ type Query struct {
 	// Discreet leaves out the events of users who were erased later. It is for a reader that looks at events and does not apply
 	// them all in order. Such a reader gets erasures only by asking for them with Change.
 	Discreet bool
+	// Current has the node wait until PostgreSQL has all acknowledged writes. It is for a file, which has no cursor to go on from.
+	Current bool
 	// Least, unless nil, refuses a snapshot that is behind it or has a gap, as one of a promoted standby may be.
 	Least pglayout.Progress
 }

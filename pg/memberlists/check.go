@@ -14,6 +14,8 @@ import (
 type Memory interface {
 	// Holdings looks users up. The answer includes all writes of the snapshot, and all that were acknowledged before it.
 	Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error)
+	// Sizes counts the members of some segments, by a linearizable read.
+	Sizes(ctx context.Context, titles []string) (map[string]int64, error)
 	// Replaced reports whether a segment of the expression may have been emptied or replaced since the snapshot.
 	Replaced(context.Context) (bool, error)
 	// Withheld is told of users whom PostgreSQL alone would have listed.
@@ -33,6 +35,9 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	if err != nil {
 		return fmt.Errorf("the listed users could not be checked against the cluster: %w", err)
 	}
+	if err := s.recheckExclusions(ctx); err != nil {
+		return err
+	}
 	user := memberships{expiries: make([]int64, len(s.Expr.Titles))}
 	withheld, soon := 0, s.Now()+expirySlack
 	for i, id := range b.ids {
@@ -41,7 +46,7 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 		// too late. Only memory knows which.
 		user.load(b.rowsOf(i), func(r row) bool { return r.expiry > s.began || inMemory(r.title) })
 		for title, expiry := range user.expiries {
-			s.tally.segments[title].note(expiry > s.horizon, held.Lasts(i, title), expiry > soon && !inMemory(title))
+			s.tallies[title].note(expiry > s.horizon, held.Lasts(i, title), expiry > soon && !inMemory(title))
 		}
 		until, byRows := user.until(s.Expr.Root)
 		byMemory := s.Expr.Root.Includes(inMemory)
@@ -56,8 +61,6 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 			}
 		case byRows:
 			withheld++
-		case byMemory:
-			s.tally.overlooked++
 		}
 	}
 	if withheld == 0 {
@@ -69,6 +72,19 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 		return ErrReplaced
 	}
 	return err
+}
+
+// recheckExclusions follows the lookup of each batch, because an excluded segment may have lost its members since the list began.
+func (s *selection) recheckExclusions(ctx context.Context) error {
+	excluded := s.Expr.Excluded()
+	if s.Memory == nil || s.AllowEmptyExclusions || len(excluded) == 0 {
+		return nil
+	}
+	sizes, err := s.Memory.Sizes(ctx, excluded)
+	if err != nil {
+		return fmt.Errorf("the excluded segments could not be counted: %w", err)
+	}
+	return s.CheckExclusions(sizes)
 }
 
 // holdings asks memory. A list that does without takes the rows at their word.

@@ -30,13 +30,13 @@ func (f *fixture) download(expression, after string) (_ *List, ids string, _ err
 func TestWhatLagDoesNotExplainDiffers(t *testing.T) {
 	type lag = map[string]audience.Pending
 	f := newFixture(t)
+	f.allowEmpty = true
 	for name, c := range map[string]struct {
 		rows, memory, after string
 		lag                 lag
 
 		listed, differing string
 		withheld          int
-		short             bool
 	}{
 		"equal":                      {rows: "a1 a2 o2", memory: "a1 a2 o2", lag: lag{}, listed: "1"},
 		"a removal on its way":       {rows: "a1 a2", memory: "a1", lag: lag{"a": {Removals: 1}}, listed: "1", withheld: 1},
@@ -44,28 +44,61 @@ func TestWhatLagDoesNotExplainDiffers(t *testing.T) {
 		"an opt-out on its way":      {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"o": {Additions: 1}}, listed: "1", withheld: 1},
 		"a lost opt-out":             {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"a": {Additions: 1}}, listed: "1", withheld: 1, differing: "o"},
 		"an addition on its way":     {rows: "a1", memory: "a1 a2", lag: lag{"a": {Additions: 1}}, listed: "1"},
-		"a lost addition":            {rows: "a1", memory: "a1 a2 a3", lag: lag{"a": {Additions: 1}}, listed: "1", differing: "a", short: true},
-		"no rows":                    {memory: "a1", lag: lag{}, differing: "a", short: true},
-		"equal counts":               {rows: "a1 a2", memory: "a1 a3", lag: lag{}, listed: "1", withheld: 1, differing: "a", short: true},
-		"an opt-out only in the row": {rows: "a1 a2 o2", memory: "a1 a2", lag: lag{}, listed: "1", differing: "o", short: true},
+		"a lost addition":            {rows: "a1", memory: "a1 a2 a3", lag: lag{"a": {Additions: 1}}, listed: "1", differing: "a"},
+		"no rows":                    {memory: "a1", lag: lag{}, differing: "a"},
+		"equal counts":               {rows: "a1 a2", memory: "a1 a3", lag: lag{}, listed: "1", withheld: 1, differing: "a"},
+		"an opt-out only in the row": {rows: "a1 a2 o2", memory: "a1 a2", lag: lag{}, listed: "1", differing: "o"},
 		"the rest of a list":         {rows: "a1 a2", memory: "a1 a2", after: "1", lag: lag{}, listed: "2"},
+		"a row lost before the rest": {rows: "a2 a3", memory: "a1 a2 a3", after: "2", lag: lag{}, listed: "3", differing: "a"},
+		"a row lost in the rest":     {rows: "a1 a2", memory: "a1 a2 a3", after: "1", lag: lag{}, listed: "2", differing: "a"},
 		"unknown lag":                {rows: "a1 a2", memory: "a1 a3", listed: "1", withheld: 1},
 		"replaced by a larger list":  {rows: "a1", memory: "a1 a2", lag: lag{"a": {Rewritten: true}}, listed: "1"},
 	} {
 		f.hold(c.rows, c.memory)
-		f.cluster.pending = c.lag
+		f.cluster.pending, f.allowIncomplete = c.lag, true
 		page := must(f.list("a AND NOT o", c.after, 10))
 		if strings.Join(page.IDs, " ") != c.listed || page.Differs != (c.differing != "") ||
 			f.cluster.withheld != c.withheld || strings.Join(f.cluster.differing, " ") != c.differing {
 			t.Errorf("%s: %+v, with %d withheld, and %q differ", name, page, f.cluster.withheld, f.cluster.differing)
 		}
-		for _, announced := range []bool{true, false} {
-			f.view.Differs = announced
-			l, ids, err := f.download("a AND NOT o", c.after)
-			if ids != c.listed || (err != nil) != (c.short && !announced) || err == nil && l.Differs != (announced || c.differing != "") {
-				t.Errorf("%s, announced %v: downloaded %q, differs %v, %v", name, announced, ids, l.Differs, err)
-			}
+		l, ids, err := f.download("a AND NOT o", c.after)
+		if ids != c.listed || err != nil || l.Differs != (c.differing != "") {
+			t.Errorf("%s: downloaded %q, differs %v, %v", name, ids, l.Differs, err)
 		}
+
+		f.allowIncomplete = false
+		if _, err := f.list("a AND NOT o", c.after, 10); errors.Is(err, ErrIncomplete) != (c.differing != "") {
+			t.Errorf("%s: a page that must be complete: %v", name, err)
+		}
+		if _, _, err := f.download("a AND NOT o", c.after); (err != nil) != (c.differing != "") {
+			t.Errorf("%s: a download that must be complete: %v", name, err)
+		}
+	}
+}
+
+func TestAKnownDifferenceRefusesAListBeforeItBegins(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1", "a1")
+	f.view.Doubt = ErrResync
+	for _, limit := range []int{0, 10} {
+		if _, err := f.list("a", "", limit); !errors.Is(err, ErrIncomplete) {
+			t.Errorf("limit %d: %v", limit, err)
+		}
+	}
+	f.allowIncomplete = true
+	if page := must(f.list("a", "", 10)); len(page.IDs) != 1 || !page.Differs {
+		t.Errorf("%+v", page)
+	}
+}
+
+// PostgreSQL never got the opt-out, so only the cluster's memory has kept that user out.
+func TestADownloadBreaksOffWhenItsExclusionIsEmptied(t *testing.T) {
+	f := newFixture(t)
+	f.hold("a1 a2", "a1 a2 o2")
+	l := must(f.list("a AND NOT o", "", 0))
+	delete(f.cluster.held, [2]string{"2", "o"})
+	if text, err := io.ReadAll(l.Stream(NDJSON)); len(text) > 0 || err == nil || !strings.Contains(err.Error(), "no members") {
+		t.Errorf("downloaded %q, %v", text, err)
 	}
 }
 

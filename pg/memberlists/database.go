@@ -1,6 +1,7 @@
 package memberlists
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,7 +27,9 @@ const (
 	streamMax = 15 * time.Minute
 	stallMax  = 30 * time.Second // for a stream's reader to take one batch
 
-	lookEvery = 100 * time.Millisecond
+	// The pause between two looks at the copy doubles. As a rule, the copy is only a flush behind.
+	pauseMin = 5 * time.Millisecond
+	pauseMax = 100 * time.Millisecond
 )
 
 // Errors of [Database.List].
@@ -34,9 +37,6 @@ var (
 	ErrAfter  = errors.New(`the parameter after is not a user ID: give the value of "next" from the previous page`)
 	ErrBusy   = errors.New("this node is serving too many member lists at once: ask again, or ask another node")
 	ErrBehind = errors.New("PostgreSQL has not caught up")
-
-	errGap = errors.New("PostgreSQL lacks writes that cannot be copied any more, so a list could lack any number of members: " +
-		"close the gap as docs/POSTGRES.md says, or export the rows that PostgreSQL has with headcount export")
 )
 
 // Database is a node's connections for lists, which are separate from the copy's. Any goroutine may use it.
@@ -121,18 +121,19 @@ func (db *Database) HasOthers(ctx context.Context, incarnation string) (bool, er
 }
 
 // Judge decides whether a PostgreSQL snapshot is recent enough for a list. It returns the cluster's [View] if so, and otherwise
-// an [ErrBehind] to ask for a later snapshot.
+// an [ErrBehind] to ask for a later snapshot. If that error is from [Lacking], the view is valid too.
 type Judge func(context.Context, pglayout.Progress) (View, error)
 
 // List is a page, or a stream that has yet to be read.
 type List struct {
 	Age     time.Duration // it may lack the members who were added in this time
-	Differs bool          // PostgreSQL differs from the cluster in one of its segments; the end of a stream may set it
+	Differs bool          // it may lack others too: see [Query.AllowIncomplete]. The end of a stream may set it
 
 	IDs  []string // of a page
 	More bool     // there are more users after IDs
 
-	stream *stream
+	allowIncomplete bool
+	stream          *stream
 }
 
 // List returns the members that match q, as a page or, if q.Limit is 0, as a stream. It reads from the first PostgreSQL
@@ -154,7 +155,8 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 	defer context.AfterFunc(db.ctx, cancel)()
 
 	var v View
-	tx, err := db.await(ctx, incarnation, q.Expr.Titles, func(p pglayout.Progress) (err error) {
+	l := &List{allowIncomplete: q.AllowIncomplete}
+	tx, err := db.await(ctx, l, incarnation, q.Expr.Titles, func(p pglayout.Progress) (err error) {
 		v, err = judge(ctx, p)
 		return err
 	})
@@ -162,12 +164,15 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 		limit.Release(1)
 		return nil, err
 	}
-	l := &List{Age: v.Age, Differs: v.Differs}
+	l.Age = v.Age
 	release := func() {
 		pgurl.End(tx.Rollback)
 		limit.Release(1)
 	}
 	s, err := newSelection(ctx, tx, q, v)
+	if err == nil {
+		err = cmp.Or(l.admit(s.checkQuarantine(ctx)), l.admit(v.Doubt))
+	}
 	if err == nil && q.Limit > 0 {
 		err = s.page(ctx, l)
 	} else if err == nil {
@@ -184,9 +189,11 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 	return l, nil
 }
 
-// await returns a snapshot that judge accepts. It holds no connection between its attempts.
-func (db *Database) await(ctx context.Context, incarnation string, titles []string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
-	for began := time.Now(); ; {
+// await returns a snapshot that judge accepts, or after waitMax one that the list admits. It holds no connection between its
+// attempts.
+func (db *Database) await(ctx context.Context, l *List, incarnation string, titles []string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
+	for began, pause := time.Now(), pauseMin; ; pause = min(2*pause, pauseMax) {
+		isLast := time.Since(began) > waitMax
 		var has pglayout.Copy
 		tx, err := db.Start(ctx)
 		if err == nil {
@@ -200,9 +207,13 @@ func (db *Database) await(ctx context.Context, incarnation string, titles []stri
 		case tx == nil:
 			return nil, fmt.Errorf("PostgreSQL cannot be read: ask again, and see headcount status: %w", err)
 		case len(has.Gaps) > 0:
-			err = errGap
-		case err == nil:
+			err = l.admit(ErrGap)
+		}
+		if err == nil {
 			err = judge(has.Progress)
+		}
+		if isLast {
+			err = l.admit(err)
 		}
 		if err == nil {
 			err = RequireWhole(ctx, tx, titles)
@@ -215,7 +226,10 @@ func (db *Database) await(ctx context.Context, incarnation string, titles []stri
 		if !errors.Is(err, ErrBehind) {
 			return nil, db.pool.Recover(err)
 		}
-		if wait.Pause(ctx, lookEvery); ctx.Err() != nil || time.Since(began) > waitMax {
+		if !isLast {
+			wait.Pause(ctx, pause)
+		}
+		if isLast || ctx.Err() != nil {
 			return nil, fmt.Errorf("%w; ask again, and see headcount status", err)
 		}
 	}

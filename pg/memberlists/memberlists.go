@@ -1,15 +1,17 @@
 // Package memberlists lists the users of an audience in the order of their IDs. PostgreSQL supplies the IDs, and the cluster's
-// memory decides who is listed. `headcount export` calls [Each], and a node [Database.List].
+// memory decides who is listed. `headcount export` calls [Each] or uses a [Table], and a node [Database.List].
 //
 //	database.go    a node's connections, and the wait for a snapshot that will do
 //	plan.go        chooses the query from the sizes of the segments
 //	cursor.go      fetches its rows, a batch at a time
 //	check.go       evaluates the expression for each user of a batch, by the rows and by memory
 //	tally.go       finds out at the end whether lag explains where the two have differed
+//	incomplete.go  says why a list may lack members
 //	quarantine.go  finds the segments of which PostgreSQL has refused writes
 //	remains.go     finds the rows of users who were erased
 //	page.go        a page, with a second plan if the first is slow
 //	stream.go      all users as CSV or NDJSON
+//	table.go       all memberships of the table, checked in the same way
 package memberlists
 
 import (
@@ -28,6 +30,17 @@ type Query struct {
 	Expr  audience.Expr
 	After string // only greater IDs
 	Limit int    // of a page; 0: all, as a stream
+
+	AllowEmptyExclusions bool // see [audience.Expr.CheckExclusions]
+	AllowIncomplete      bool // [Database.List] sets [List.Differs] in place of returning an [ErrIncomplete]
+}
+
+// CheckExclusions applies [audience.Expr.CheckExclusions] to the sizes of segments, unless the query allows empty exclusions.
+func (q Query) CheckExclusions(sizes map[string]int64) error {
+	if q.AllowEmptyExclusions {
+		return nil
+	}
+	return q.Expr.CheckExclusions(func(title string) bool { return sizes[title] > 0 })
 }
 
 // View is the information from the cluster that a list needs besides PostgreSQL's rows, such as the time and the sizes of
@@ -40,30 +53,34 @@ type View struct {
 	Sizes       map[string]int64 // of the expression's segments; nil leaves the plan to PostgreSQL
 	Memberships int64            // of all segments; only pages need it
 
-	Memory Memory // nil: PostgreSQL alone decides
+	// Both are nil if PostgreSQL alone decides.
+	Memory  Memory
+	Auditor Auditor
 
 	// Only [Database.List] needs these fields.
-	Auditor Auditor
-	Age     time.Duration // see [List]
-	Differs bool
+	Age   time.Duration // see [List]
+	Doubt error         // an [ErrIncomplete], if the cluster knows that PostgreSQL differs from it
 }
 
 // Take is a callback that receives a user's ID, and the Unix time at which the user leaves the audience if nothing more is
 // written. It must not keep id.
 type Take func(id []byte, until int64) error
 
-// Each calls take for each user of an expression, and holds one batch at a time. It changes the planner's settings for
-// the rest of the transaction.
-func Each(ctx context.Context, tx pgx.Tx, e audience.Expr, v View, take Take) error {
-	s, err := newSelection(ctx, tx, Query{Expr: e}, v)
+// Each calls take for each user of a query, and holds one batch at a time. If they may not have been all, it then returns an
+// [ErrIncomplete]. It changes the planner's settings for the rest of the transaction.
+func Each(ctx context.Context, tx pgx.Tx, q Query, v View, take Take) error {
+	s, err := newSelection(ctx, tx, q, v)
 	if err != nil {
 		return err
 	}
-	c, err := s.open(ctx, s.planAll())
+	c, err := s.openAll(ctx)
 	for err == nil && !s.exhausted {
 		err = c.fetch(ctx, fetchRowsMax, take)
 	}
-	return err
+	if err != nil || s.Auditor == nil {
+		return err
+	}
+	return s.audit(ctx)
 }
 
 // selection is a query in one snapshot, at one instant.
@@ -79,16 +96,29 @@ type selection struct {
 	horizon int64
 	atStart []audience.Pending // of a stream: see [selection.audit]
 
-	checked   string // the last ID that was checked; a new cursor goes on after it
-	exhausted bool   // there are no more rows
-	tally     tally
+	checked   string  // the last ID that was checked; a new cursor goes on after it
+	exhausted bool    // there are no more rows
+	tallies   []tally // by the number of the title
 }
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
 	table, err := pglayout.Read(ctx, tx)
 	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), checked: q.After}
 	s.At = cmp.Or(v.At, s.began)
-	s.horizon = ((s.began+expirySlack)/v.BucketSeconds + 1) * v.BucketSeconds
-	s.tally.segments = make([]segmentTally, len(q.Expr.Titles))
+	s.horizon = v.horizonAt(s.began)
+	s.tallies = make([]tally, len(q.Expr.Titles))
 	return s, err
+}
+
+func (v View) horizonAt(began int64) int64 {
+	return ((began+expirySlack)/v.BucketSeconds + 1) * v.BucketSeconds
+}
+
+// openAll opens the cursor for all users of the selection.
+func (s *selection) openAll(ctx context.Context) (*cursor, error) {
+	c, err := s.open(ctx, s.planAll())
+	if err == nil && s.Auditor != nil {
+		s.atStart, err = s.pending(ctx)
+	}
+	return c, err
 }

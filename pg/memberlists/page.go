@@ -16,15 +16,10 @@ var errSlow = errors.New("the query plan has exceeded its time limit")
 
 // page fills a list, and audits it.
 func (s *selection) page(ctx context.Context, l *List) error {
-	if err := s.warnOfQuarantine(ctx, l); err != nil {
-		return err
-	}
 	if err := s.search(ctx, l); err != nil {
 		return err
 	}
-	v, err := s.audit(ctx)
-	l.Differs = l.Differs || v.differing != nil
-	return err
+	return l.admit(s.audit(ctx))
 }
 
 // search fills a list. The plan for a page is a bet: the members may lie together far ahead in the primary key, none may
@@ -40,13 +35,17 @@ func (s *selection) search(ctx context.Context, l *List) error {
 	if err == nil {
 		err = s.fill(ctx, l, quick, patience)
 	}
-	if !isSlow(err) {
+	if err != nil && !isSlow(err) {
 		return err
 	}
-	for isSlow(err) { // the timeout holds for this statement too
+	found := err == nil
+	if found && (!s.exhausted || s.After == "") {
+		return nil // the audit counts no rows, so the timeout may stay
+	}
+	for err = errSlow; isSlow(err); { // the timeout holds for this statement too
 		_, err = s.tx.Exec(ctx, `ROLLBACK TO quick`)
 	}
-	if err != nil {
+	if err != nil || found {
 		return err
 	}
 	return s.fill(ctx, l, sure, pageMax)

@@ -50,16 +50,16 @@ func (db *Database) Quarantined(ctx context.Context) ([]Quarantined, error) {
 	return readQuarantined(ctx, tx)
 }
 
-// searchedRowsMax bounds what a list reads of the table, which has no index of segments. With more rows, every list is marked.
+// searchedRowsMax bounds what a list reads of the table, which has no index of segments. With more rows, every list may lack members.
 const searchedRowsMax = 250_000
 
 const sqlIsQuarantined = `
 SELECT count(*) > $2::bigint OR bool_or(segment = ANY ($1::bytea[]) AND (expiry IS NULL OR expiry > date_part('epoch', now()))) IS TRUE
 FROM (SELECT segment, expiry FROM quarantine LIMIT $2::bigint + 1) AS searched`
 
-// warnOfQuarantine marks a list if PostgreSQL has refused writes of its segments. The audit misses them in a list that is
-// read in pages, and among pending writes. A refused erasure marks no list, because memory keeps that user out.
-func (s *selection) warnOfQuarantine(ctx context.Context, l *List) error {
+// checkQuarantine returns [ErrQuarantine] if PostgreSQL has refused writes of the list's segments. The audit misses them before
+// the last page, and among pending writes. A refused erasure concerns no list, because memory keeps that user out.
+func (s *selection) checkQuarantine(ctx context.Context) error {
 	var titles [][]byte
 	for _, title := range s.Expr.Titles {
 		titles = append(titles, []byte(title))
@@ -68,6 +68,8 @@ func (s *selection) warnOfQuarantine(ctx context.Context, l *List) error {
 	if err := s.tx.QueryRow(ctx, sqlIsQuarantined, pgx.QueryExecModeExec, titles, searchedRowsMax).Scan(&found); err != nil {
 		return fmt.Errorf("reading the table quarantine: %w", err)
 	}
-	l.Differs = l.Differs || found
+	if found {
+		return ErrQuarantine
+	}
 	return nil
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -77,19 +76,12 @@ type stream struct {
 }
 
 var (
-	errShort   = errors.New("it has too few members, because PostgreSQL differs from the cluster: see headcount status")
 	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
 	errTooLong = fmt.Errorf("the list was broken off after %v: continue with the last ID as the parameter after, or use headcount export", streamMax)
 )
 
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
-	if err := of.warnOfQuarantine(ctx, l); err != nil {
-		return nil, err
-	}
-	c, err := of.open(ctx, of.planAll())
-	if err == nil {
-		of.atStart, err = of.pending(ctx)
-	}
+	c, err := of.openAll(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -136,7 +128,7 @@ func (s *stream) fetch() error {
 	if err != nil {
 		s.batch.Reset() // it may have only the users of both an old list and a new one
 	} else if s.cursor.exhausted {
-		err = s.audit()
+		err = s.list.admit(s.cursor.audit(s.ctx))
 	}
 	if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the list
 		return fmt.Errorf("the list is incomplete: %v", cmp.Or(context.Cause(s.ctx), err))
@@ -144,16 +136,6 @@ func (s *stream) fetch() error {
 		return io.EOF
 	}
 	return nil
-}
-
-// audit fails if the list is too short, unless its reader was told at the start that it may be.
-func (s *stream) audit() error {
-	v, err := s.cursor.audit(s.ctx)
-	if v.short && !s.list.Differs {
-		return errShort
-	}
-	s.list.Differs = s.list.Differs || v.differing != nil
-	return err
 }
 
 func (s *stream) Close() error {

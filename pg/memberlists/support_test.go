@@ -7,6 +7,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -54,6 +55,8 @@ type fixture struct {
 	view View
 
 	cluster *plainCluster // nil: the rows decide
+
+	allowEmpty, allowIncomplete bool
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -86,7 +89,7 @@ func (f *fixture) fill(title string, users int64) {
 }
 
 func (f *fixture) list(expression, after string, limit int) (*List, error) {
-	q, view := Query{must(audience.Parse(expression)), after, limit}, f.view
+	q, view := Query{must(audience.Parse(expression)), after, limit, f.allowEmpty, f.allowIncomplete}, f.view
 	view.Auditor = new(plainCluster)
 	if f.cluster != nil {
 		f.cluster.titles = q.Expr.Titles
@@ -129,16 +132,26 @@ func (c *plainCluster) size(title string) (members int64) {
 	return members
 }
 
-func (c *plainCluster) Pending(context.Context, int64, int) (all []audience.Pending, _ error) {
+func (c *plainCluster) Pending(_ context.Context, titles []string, _ int64, _ int) (all []audience.Pending, _ error) {
 	if c.pending == nil {
 		return nil, nil
 	}
-	for _, title := range c.titles {
+	for _, title := range titles {
 		p := c.pending[title]
 		p.Members = c.size(title)
 		all = append(all, p)
 	}
 	return all, nil
+}
+
+func (c *plainCluster) Sizes(_ context.Context, titles []string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	for key := range c.held {
+		if slices.Contains(titles, key[1]) {
+			sizes[key[1]]++
+		}
+	}
+	return sizes, nil
 }
 
 func (c *plainCluster) Replaced(context.Context) (bool, error)     { return c.replaced, nil }

@@ -5,51 +5,48 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/internal/audience"
 )
 
 // Auditor distinguishes the lag of the copy from a real difference, and keeps track of the differences.
 type Auditor interface {
-	// Pending returns an element for each title of the expression, or nil if rowsMax records of the outboxes do not tell.
-	Pending(ctx context.Context, horizon int64, rowsMax int) ([]audience.Pending, error)
+	// Pending returns an element for each title, or nil if rowsMax records of the outboxes do not tell.
+	Pending(ctx context.Context, titles []string, horizon int64, rowsMax int) ([]audience.Pending, error)
 	// Differs is told of segments in which PostgreSQL is wrong.
 	Differs(ctx context.Context, titles []string)
 }
 
 // How many records of the outboxes a list may have read, at some tens of nanoseconds each.
 const (
-	pendingOfPage         = 50_000
-	pendingOfCompletePage = 500_000 // twice what an import is ahead of the copy
-	pendingOfStream       = 5_000_000
+	pendingOfPage     = 50_000
+	pendingOfLastPage = 500_000 // twice what an import is ahead of the copy
+	PendingOfStream   = 5_000_000
 )
 
 func (s *selection) pending(ctx context.Context) ([]audience.Pending, error) {
 	rowsMax := pendingOfPage
 	if s.Limit == 0 {
-		rowsMax = pendingOfStream
-	} else if s.isComplete() {
-		rowsMax = pendingOfCompletePage
+		rowsMax = PendingOfStream
+	} else if s.exhausted {
+		rowsMax = pendingOfLastPage
 	}
-	return s.Auditor.Pending(ctx, s.horizon, rowsMax)
+	return s.Auditor.Pending(ctx, s.Expr.Titles, s.horizon, rowsMax)
 }
 
-func (s *selection) isComplete() bool { return s.After == "" && s.exhausted }
-
-// tally is how the rows that a list has read compare with memory.
+// tally is how the rows of a segment that a list has read compare with memory. Except for surplus, it leaves out what ends by
+// the horizon.
 type tally struct {
-	segments   []segmentTally // by the number of the title
-	overlooked int            // users who are in the audience by memory, but not by their rows
-}
-
-// segmentTally counts users. Except for surplus, it leaves out what ends by the horizon.
-type segmentTally struct {
 	rows      int64
 	confirmed int64 // have a row, and are members
 	missing   int64 // are members without one, and were found through another segment
 	surplus   int64 // have an unexpired row, and are no members
+
+	whole bool // rows counts all of the segment's
 }
 
-func (t *segmentTally) note(hasRow, isMember, isSurplus bool) {
+func (t *tally) note(hasRow, isMember, isSurplus bool) {
 	if hasRow {
 		t.rows++
 	}
@@ -63,57 +60,86 @@ func (t *segmentTally) note(hasRow, isMember, isSurplus bool) {
 	}
 }
 
-// verdict is what lag does not explain.
-type verdict struct {
-	differing []string // titles
-	short     bool     // the list may lack members for that reason
+// differs allows each pending write to explain one difference. The renewals during a long stream would excuse as many missing
+// rows, so its size is also compared as of its start. Either figure is nil if it is not known.
+func (t *tally) differs(atStart, atEnd *audience.Pending) bool {
+	if atStart != nil && !atStart.Rewritten && t.whole && t.rows+atStart.Additions < atStart.Members {
+		return true
+	}
+	if atEnd == nil || atEnd.Rewritten {
+		return false
+	}
+	tooFew := t.whole && t.confirmed+atEnd.Additions < atEnd.Members
+	return tooFew || t.missing > atEnd.Additions || t.surplus > atEnd.Removals
 }
 
-// audit ends a list. Every member is in a segment of the cover, and everybody who has a row there was checked. So a
-// complete list needs only the sizes of those segments to know that it lacks nobody, and no count of the audience.
-//
-// The renewals during a long stream would excuse as many missing rows, so its sizes are also compared as of its start.
-func (s *selection) audit(ctx context.Context) (verdict, error) {
+// figuresOf returns an element of a result of [Auditor.Pending], or nil.
+func figuresOf(pending []audience.Pending, title int) *audience.Pending {
+	if pending == nil {
+		return nil
+	}
+	return &pending[title]
+}
+
+// audit ends a list, and returns [ErrDiffers] for a difference that lag does not explain. Every member is in a segment of the
+// cover, and everybody who has a row there was checked. So a list that has come to its end needs only the sizes of those segments
+// to know that it lacks nobody, and no count of the audience.
+func (s *selection) audit(ctx context.Context) error {
+	if s.exhausted {
+		if err := s.completeTallies(ctx); err != nil {
+			return err
+		}
+	}
 	withoutLag := make([]audience.Pending, len(s.Expr.Titles))
 	for i, title := range s.Expr.Titles {
 		withoutLag[i].Members = s.Sizes[title]
 	}
-	if v := s.judge(withoutLag); v.differing == nil {
-		return v, nil
+	if s.differing(withoutLag) == nil {
+		return nil
 	}
 	pending, err := s.pending(ctx)
 	// A stream whose users are all checked, and whose size can be compared as of its start, is not broken off for this.
 	if err != nil && s.atStart == nil {
-		return verdict{}, fmt.Errorf("the list could not be checked against the cluster: %w", err)
+		return fmt.Errorf("the list could not be checked against the cluster: %w", err)
 	}
-	v := s.judge(pending)
-	if v.differing != nil {
-		s.Auditor.Differs(ctx, v.differing)
+	if titles := s.differing(pending); titles != nil {
+		s.Auditor.Differs(ctx, titles)
+		return ErrDiffers
 	}
-	return v, nil
+	return nil
 }
 
-// judge allows each pending write to explain one difference.
-func (s *selection) judge(atEnd []audience.Pending) (v verdict) {
-	var whole []string // of which all rows were read
-	if s.isComplete() {
-		whole = s.cover()
-	}
+func (s *selection) differing(atEnd []audience.Pending) (titles []string) {
 	for i, title := range s.Expr.Titles {
-		found := s.tally.segments[i]
-		var tooFew, wrong bool
-		if s.atStart != nil && !s.atStart[i].Rewritten {
-			tooFew = found.rows+s.atStart[i].Additions < s.atStart[i].Members
-		}
-		if atEnd != nil && !atEnd[i].Rewritten {
-			tooFew = tooFew || found.confirmed+atEnd[i].Additions < atEnd[i].Members
-			wrong = found.missing > atEnd[i].Additions || found.surplus > atEnd[i].Removals
-		}
-		tooFew = tooFew && slices.Contains(whole, title)
-		if tooFew || wrong {
-			v.differing = append(v.differing, title)
-			v.short = v.short || tooFew || s.tally.overlooked > 0
+		if s.tallies[i].differs(figuresOf(s.atStart, i), figuresOf(atEnd, i)) {
+			titles = append(titles, title)
 		}
 	}
-	return v
+	return titles
+}
+
+// countedRowsMax bounds the rows that the end of a list counts, so that PostgreSQL takes no more than a few seconds.
+const countedRowsMax = 2_000_000
+
+// completeTallies marks the tallies of the cover as whole. A list that began after an ID first counts the rows before it, and
+// takes them for confirmed. So the last of a series of pages finds out what a download would.
+func (s *selection) completeTallies(ctx context.Context) error {
+	cover := s.cover()
+	if s.After != "" && s.rowsOf(cover) > countedRowsMax {
+		return nil
+	}
+	for _, title := range cover {
+		t := &s.tallies[slices.Index(s.Expr.Titles, title)]
+		if s.After != "" {
+			var earlier int64
+			sql := `SELECT count(*) FROM users WHERE segment = $1 AND id || '' <= $2::text AND ` + s.table.Unexpired(`to_timestamp($3::bigint)`)
+			if err := s.tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, title, s.After, s.horizon).Scan(&earlier); err != nil {
+				return fmt.Errorf("counting the rows of earlier pages: %w", err)
+			}
+			t.rows += earlier
+			t.confirmed += earlier
+		}
+		t.whole = true
+	}
+	return nil
 }

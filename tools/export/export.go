@@ -1,62 +1,160 @@
-// Package export streams memberships, or the users of an audience, from PostgreSQL, for `headcount export`.
+// Package export streams all memberships, or the users of an audience, from PostgreSQL, for `headcount export`.
+//
+//	export.go   the attempts, each from one snapshot
+//	cluster.go  waits for the copy, and learns whether it is in doubt
+//	memory.go   the cluster's memory, against which the rows are checked
+//	rows.go     reads the snapshot
+//	formats.go  CSV and NDJSON
 package export
 
 import (
 	"bufio"
 	"context"
-	"encoding/csv"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/jackc/pgx/v5"
+
 	"headcount/client"
-	"headcount/internal/csvsafe"
+	"headcount/internal/audience"
+	"headcount/internal/draft"
 	"headcount/internal/durable"
-	"headcount/internal/record"
+	"headcount/internal/wait"
+	"headcount/pg/memberlists"
+	"headcount/pg/pgurl"
+	"headcount/tools/dial"
 	"headcount/tools/display"
-	"headcount/tools/source"
+	"headcount/tools/pgread"
 )
 
-// The queries of [Memberships].
 const (
-	exportLive = `SELECT id, segment, expired_segment FROM users WHERE expired_segment > now() ORDER BY id, segment`
-	// The API refuses an expiry before the year 2000. An earlier expiry is exported as the start of that year, which has passed
-	// as well.
-	exportAll = `SELECT id, segment, greatest(expired_segment, '2000-01-01Z') FROM users ORDER BY id, segment`
+	// attemptMax is longer than a node lets an expensive read wait and run, so that the node says what went wrong.
+	attemptMax = time.Minute
+
+	adviceNoWait  = "give --no-wait to export what PostgreSQL has, without the cluster"
+	noteUnchecked = "unchecked: this is what PostgreSQL has, which may include users whom the cluster has removed, erased or excluded"
 )
 
-const noteUnchecked = "unchecked: this is what PostgreSQL has, which may include users whom the cluster has removed, erased or excluded"
-
-// Options says what [Memberships] writes. [AudienceOptions] has a field of this name.
+// Options says what [Run] writes.
 type Options struct {
-	DSN string // of the database that the cluster copies its users to
-	All bool   // expired memberships too
-	CSV bool   // instead of NDJSON
+	DSN        string // of the database that the cluster copies its users to
+	Expression string // "": all memberships. See [client.Quote] for one segment
+	All        bool   // expired memberships too; not with Expression or AllowIncomplete
 
+	URL    string // of a node, or of several, separated by commas
+	As     dial.Credentials
+	Wait   time.Duration // for PostgreSQL to catch up
+	NoWait bool          // do without the cluster: PostgreSQL is taken as it is, and its clock decides
+
+	AllowEmptyExclusions bool // see [audience.Expr.CheckExclusions]
+	AllowIncomplete      bool // see [memberlists.ErrIncomplete]
+
+	CSV bool // instead of NDJSON
 	// ForSpreadsheets writes a CSV so that a spreadsheet shows names as they are, and an import reads the
 	// same from what it saves.
 	ForSpreadsheets bool
 
 	To   io.Writer // takes the memberships if Path is empty
 	Path string    // of a file, which is replaced once the new one is complete
-	Out  io.Writer // takes the last line
+	Out  io.Writer // takes warnings, and the last line
 }
 
-// Memberships writes the memberships of a cluster in the format of an import. It reads them from one
-// snapshot of PostgreSQL, since the cluster's memory has no IDs. Memberships that still wait in the
-// outbox are missing.
-func Memberships(ctx context.Context, o Options) error {
+// exporter is one run of the command.
+type exporter struct {
+	Options
+	query     memberlists.Query // without titles for all memberships
+	database  *pgx.Conn
+	headcount *client.Client // nil with NoWait
+	warned    string         // all warnings so far
+
+	// Each attempt sets these anew.
+	view   memberlists.View
+	memory *memory // nil with NoWait
+	doubt  error   // a [memberlists.ErrIncomplete] that AllowIncomplete has accepted
+}
+
+// Run writes all memberships in the format of an import, or the users of an expression, each with the time at which it leaves
+// the audience if nothing more is written. Both are in the order of the IDs.
+//
+// It waits until PostgreSQL has the writes that were acknowledged before the call, and streams from one snapshot what the cluster
+// confirms. It fails if that may not be all.
+func Run(ctx context.Context, o Options) (err error) {
 	began := time.Now()
-	n, err := o.deliver(func(to io.Writer) (int, error) { return o.write(ctx, to) })
-	if err != nil {
+	x := &exporter{Options: o, query: memberlists.Query{AllowEmptyExclusions: o.AllowEmptyExclusions}}
+	if o.Expression != "" {
+		if x.query.Expr, err = audience.Parse(o.Expression); err != nil {
+			return fmt.Errorf("reading the expression: %w", err)
+		}
+	}
+	if slices.ContainsFunc(x.query.Expr.Titles, draft.OfClient) {
+		return errors.New("the temporary segment of an import cannot be exported: export the segment once the import has replaced it")
+	}
+	if x.database, err = pgurl.Connect(ctx, o.DSN); err != nil {
 		return err
 	}
-	fmt.Fprintln(o.Out, noteUnchecked)
-	fmt.Fprintf(o.Out, "exported %s in %s\n", display.Counted(n, "membership"), time.Since(began).Round(time.Millisecond))
+	defer pgurl.End(x.database.Close)
+	if !o.NoWait {
+		if x.headcount, err = o.As.Dial(o.URL, client.Options{RetriesMax: dial.RetriesMax, AttemptTimeout: attemptMax, Warned: x.warn}); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		defer x.headcount.Close()
+	}
+	deadline := time.Now().Add(o.Wait)
+	n, err := x.attempt(ctx, deadline)
+	for (errors.Is(err, errHalfChanged) || errors.Is(err, memberlists.ErrBehind)) && !o.NoWait && time.Now().Before(deadline) {
+		wait.Pause(ctx, time.Second)
+		n, err = x.attempt(ctx, deadline)
+	}
+	if err == nil {
+		x.report(n, time.Since(began))
+	}
+	return err
+}
+
+func (x *exporter) isWholeTable() bool { return x.Expression == "" }
+
+// attempt exports from one snapshot, and returns how many lines it has written.
+func (x *exporter) attempt(ctx context.Context, deadline time.Time) (n int, err error) {
+	if x.NoWait {
+		err = x.followPostgres(ctx)
+	} else {
+		err = x.followReplacements(ctx, deadline)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("nothing was exported: %w%s", err, adviceOn(err))
+	}
+	err = pgread.Snapshot(ctx, x.database, time.UTC, func(tx pgx.Tx) error {
+		if err := x.checkSnapshot(ctx, tx); err != nil {
+			return fmt.Errorf("nothing was exported: %w", err)
+		}
+		n, err = x.deliver(func(to io.Writer) (int, error) {
+			write := x.writeUsers
+			if x.isWholeTable() {
+				write = x.writeMemberships
+			}
+			n, err := write(ctx, tx, to)
+			return n, x.admit(err)
+		})
+		return err
+	})
+	return n, err
+}
+
+// admit returns err, unless it is a [memberlists.ErrIncomplete] that the options accept.
+func (x *exporter) admit(err error) error {
+	switch {
+	case !errors.Is(err, memberlists.ErrIncomplete):
+		return err
+	case !x.AllowIncomplete:
+		return fmt.Errorf("%w; to accept that, give --allow-incomplete", err)
+	case x.doubt == nil:
+		x.doubt = err
+	}
 	return nil
 }
 
@@ -78,98 +176,39 @@ func (o Options) deliver(write func(to io.Writer) (int, error)) (n int, err erro
 	return n, nil
 }
 
-// write returns how many memberships there were.
-func (o Options) write(ctx context.Context, to io.Writer) (n int, err error) {
-	write := writeLines(to)
-	if o.CSV {
-		if write, err = writeCSV(to, o.ForSpreadsheets); err != nil {
-			return 0, err
-		}
-	}
-	from := source.OwnTable(o.DSN, exportLive)
-	if o.All {
-		from.Query = exportAll
-	}
-	err = from.Read(ctx, "", func(f source.Found) error {
-		if f.Problem != "" {
-			return fmt.Errorf("%s: %s", f.Place, f.Problem)
-		}
-		n++
-		return write(f)
-	})
-	return n, err
-}
-
-func writeLines(to io.Writer) func(source.Found) error {
-	encoder := lineEncoder(to)
-	return func(f source.Found) error { return encoder.Encode(lineOf(f.Membership)) }
-}
-
-// line is a record as an import and the API read it. The line of an audience's user has no segment.
-type line struct {
-	ID        string             `json:"ID"`
-	Segment   string             `json:"segment,omitempty"`
-	Expiry    client.UnixSeconds `json:"expiredSegment,omitempty"`
-	ExpiresIn string             `json:"expiresIn,omitempty"`
-}
-
-func lineOf(m client.Membership) line {
-	if m.Expiry == client.Never {
-		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: record.NeverText}
-	}
-	return line{ID: m.ID, Segment: m.Segment, Expiry: m.Expiry}
-}
-
-func expiryCell(expiry client.UnixSeconds) string {
-	if expiry == client.Never {
-		return record.NeverText
-	}
-	return strconv.FormatInt(int64(expiry), 10)
-}
-
-func lineEncoder(to io.Writer) *json.Encoder {
-	encoder := json.NewEncoder(to)
-	encoder.SetEscapeHTML(false)
-	return encoder
-}
-
-func writeCSV(to io.Writer, forSpreadsheets bool) (func(source.Found) error, error) {
-	row, err := beginCSV(to, forSpreadsheets, source.DefaultColumns...)
-	return func(f source.Found) error { return row(f.Expiry, f.ID, f.Segment) }, err
-}
-
-// csvExport writes a row of names with an expiry.
-type csvExport func(expiry client.UnixSeconds, names ...string) error
-
-// beginCSV writes the header at once, so that it is there without rows too.
-func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
-	header, write := strings.Join(columns, ",")+"\n", plainRows(to)
-	if forSpreadsheets {
-		header, write = "\ufeff"+source.SheetMark+header, sheetRows(to) // Excel needs a byte order mark to read UTF-8
-	}
-	_, err := io.WriteString(to, header)
-	return write, err
-}
-
-func plainRows(to io.Writer) csvExport {
-	w := csv.NewWriter(struct{ io.Writer }{to}) // it would adopt a bufio.Writer, and flush that
-	return func(expiry client.UnixSeconds, names ...string) error {
-		for i, name := range names {
-			names[i] = source.CSVText(name)
-		}
-		return w.WriteAll([][]string{append(names, expiryCell(expiry))}) // it flushes into the destination's buffer
+// warn prints a warning about the titles of the expression once, although several requests name them.
+func (x *exporter) warn(warning string) {
+	if !x.isWholeTable() && !strings.Contains(x.warned, warning) {
+		x.warned += warning
+		fmt.Fprintln(x.Out, "warning:", warning)
 	}
 }
 
-func sheetRows(to io.Writer) csvExport {
-	var row []byte
-	return func(expiry client.UnixSeconds, names ...string) error {
-		row = row[:0]
-		for _, name := range names {
-			row = append(csvsafe.AppendCell(row, name), ',')
-		}
-		row = append(append(row, expiryCell(expiry)...), '\n')
-		_, err := to.Write(row)
+// noteEmpty refuses an empty exclusion, and warns of the other segments of the expression that have no members.
+func (x *exporter) noteEmpty(sizes map[string]int64) error {
+	if err := x.query.CheckExclusions(sizes); err != nil {
 		return err
 	}
+	for _, title := range x.query.Expr.Titles {
+		if sizes[title] == 0 && !strings.Contains(x.warned, strconv.Quote(title)) {
+			x.warn(fmt.Sprintf("the segment %q has no members", title))
+		}
+	}
+	return nil
+}
+
+func (x *exporter) report(lines int, took time.Duration) {
+	unit := "user"
+	if x.isWholeTable() {
+		unit = "membership"
+	}
+	if x.doubt != nil {
+		fmt.Fprintln(x.Out, "warning:", x.doubt)
+	}
+	if x.NoWait {
+		fmt.Fprintln(x.Out, noteUnchecked)
+	} else if x.memory.withheld > 0 {
+		fmt.Fprintf(x.Out, "left out %s that PostgreSQL still lists, but the cluster excludes\n", display.Counted(x.memory.withheld, unit))
+	}
+	fmt.Fprintf(x.Out, "exported %s in %s\n", display.Counted(lines, unit), took.Round(time.Millisecond))
 }

@@ -92,7 +92,7 @@ func TestExportReplacesAFile(t *testing.T) {
 	if info, err := os.Stat(path); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others may read it now: %v, %v", info.Mode(), err)
 	}
-	if err := Memberships(t.Context(), Options{DSN: "postgres://me@127.0.0.1:1/x", Path: path, Out: &strings.Builder{}}); err == nil {
+	if err := Run(t.Context(), Options{DSN: "postgres://me@127.0.0.1:1/x", Path: path, Out: &strings.Builder{}}); err == nil {
 		t.Fatal("nobody was asked")
 	}
 	files, err := os.ReadDir(dir)

@@ -2,47 +2,91 @@ package export
 
 import (
 	"context"
-	"fmt"
-	"io"
 
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/pg/compare"
 	"headcount/pg/memberlists"
+	"headcount/pg/pglayout"
 	"headcount/tools/dial"
-	"headcount/tools/display"
 )
 
-// memory is the cluster as a [memberlists.Memory], through its API.
+// memory is the cluster as a [memberlists.Memory] and a [memberlists.Auditor], through its API.
 type memory struct {
-	headcount  *client.Client
-	expression audience.Expr
-	lookups    compare.Lookups
-	version    client.Version // of the last answer to Replaced
-	withheld   int
+	headcount   *client.Client
+	incarnation string
+	expression  string
+	titles      []string // of the expression
+	lookups     compare.Lookups
+
+	version  client.Version // of the last answer to Replaced
+	copied   client.Version // that the export has waited for
+	cursors  client.Version // of the snapshot; nil if they are not known
+	withheld int
 }
 
-func newMemory(headcount *client.Client, e audience.Expr) *memory {
-	return &memory{headcount: headcount, expression: e, lookups: compare.Lookups{Rows: dial.Rows(headcount)}}
+func newMemory(headcount *client.Client, incarnation, expression string, titles []string) *memory {
+	return &memory{
+		headcount: headcount, incarnation: incarnation, expression: expression, titles: titles,
+		lookups: compare.Lookups{Rows: dial.Rows(headcount)},
+	}
 }
 
 func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
-	return memberlists.ByLookups(ctx, &m.lookups, ids, m.expression.Titles, horizon)
+	return memberlists.ByLookups(ctx, &m.lookups, ids, m.titles, horizon)
+}
+
+func (m *memory) Sizes(ctx context.Context, titles []string) (map[string]int64, error) {
+	sizes := make(map[string]int64, len(titles))
+	for _, title := range titles {
+		count, err := m.headcount.Count(ctx, title, client.Linearizable())
+		if err != nil {
+			return nil, err
+		}
+		sizes[title] = int64(count)
+	}
+	return sizes, nil
 }
 
 // Replaced reports whether a segment of the expression was emptied or replaced since the previous call of Replaced. The
 // first call must therefore come before the wait for PostgreSQL to catch up.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
-	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression.String(), m.version)
+	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression, m.version)
 	m.version = latest
 	return replaced, err
 }
 
 func (m *memory) Withheld(users int) { m.withheld += users }
 
-func (m *memory) report(out io.Writer) {
-	if m.withheld == 0 {
+// noteCursors takes the cursors that a snapshot has for the cluster of an incarnation. They are later than the version that the
+// export has waited for, so fewer writes can excuse a missing row.
+func (m *memory) noteCursors(incarnation string, progress pglayout.Progress) {
+	if incarnation != m.incarnation {
 		return
 	}
-	fmt.Fprintf(out, "left out %s whom PostgreSQL still lists, but the cluster excludes\n", display.Counted(m.withheld, "user"))
+	m.cursors = client.Version{}
+	for shard, at := range progress {
+		if at.Reached() > 0 {
+			m.cursors[int(shard)] = at.Reached()
+		}
+	}
 }
+
+func (m *memory) Pending(ctx context.Context, titles []string, horizon int64, _ int) (all []audience.Pending, _ error) {
+	since := m.cursors
+	if since == nil {
+		since = m.copied
+	}
+	figures, err := m.headcount.PendingSince(ctx, titles, since, client.UnixSeconds(horizon))
+	if err != nil || len(figures) < len(titles) {
+		return nil, err
+	}
+	for _, title := range titles {
+		p := figures[title]
+		all = append(all, audience.Pending{Members: int64(p.UsersCount), Additions: int64(p.Additions), Removals: int64(p.Removals), Rewritten: p.Replaced})
+	}
+	return all, nil
+}
+
+// Differs raises no finding, because the export may have read another database than the cluster's.
+func (m *memory) Differs(context.Context, []string) {}

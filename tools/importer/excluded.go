@@ -36,7 +36,7 @@ func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title s
 		ids = ids[:0]
 		return err
 	}
-	for id, err := range m.headcount.AllMembers(ctx, client.Quote(title), client.Linearizable()) {
+	for id, err := range m.headcount.AllMembers(ctx, client.Quote(title), client.AllowIncomplete()) {
 		if err != nil {
 			return removed, err
 		}

@@ -49,8 +49,6 @@ type Options struct {
 
 	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
 	MaxShrink *float64
-	// RequireExclusions has [Sync] change nothing while a segment that the audience excludes has no members.
-	RequireExclusions bool
 }
 
 // Run posts the memberships of a source, in several requests of 10,000 at once, and retries while the cluster cannot

@@ -12,10 +12,11 @@ import (
 )
 
 // Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
-// MaxShrink, RequireExclusions and WaitForCopy. The members never expire, so those who stay cost PostgreSQL nothing.
+// MaxShrink and WaitForCopy. listing are options for the list of the audience. The members never expire, so those who stay
+// cost PostgreSQL nothing.
 //
 // The upload begins before the audience is listed, so a user who is erased in between does not come back.
-func Sync(ctx context.Context, o Options, name, title string) error {
+func Sync(ctx context.Context, o Options, name, title string, listing ...client.ReadOption) error {
 	o.Replace, o.Segment = true, title
 	m, err := dialImporter(o)
 	if err != nil {
@@ -34,16 +35,15 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
 	}
 	for _, part := range e.Titles {
-		switch count, err := m.headcount.Count(ctx, part, client.Linearizable()); {
-		case err != nil || count > 0:
-		case slices.Contains(e.Excluded(), part) && !o.RequireExclusions:
-			m.say("warning: the segment %q, which the audience names, has no members, so it excludes nobody: --require-exclusions would stop the sync in this case", part)
-		default:
+		if slices.Contains(e.Excluded(), part) {
+			continue // the node refuses the list if it is empty
+		}
+		if count, err := m.headcount.Count(ctx, part, client.Linearizable()); err == nil && count == 0 {
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}
 	}
 	return m.run(ctx, func(ctx context.Context) error {
-		err := m.sync(ctx, saved.Expression, e.Excluded(), title)
+		err := m.sync(ctx, saved.Expression, title, listing)
 		if errors.As(err, new(unlisted)) && len(e.Excluded()) > 0 && ctx.Err() == nil {
 			removed, failure := m.takeOutExcluded(ctx, e, title)
 			return unlistedError(err, title, removed, failure)
@@ -58,21 +58,15 @@ func Sync(ctx context.Context, o Options, name, title string) error {
 	})
 }
 
-func (m *importer) sync(ctx context.Context, expression string, excluded []string, title string) error {
+func (m *importer) sync(ctx context.Context, expression, title string, listing []client.ReadOption) error {
 	if err := m.lease.awaitNamed(); err != nil {
-		return err
-	}
-	if err := m.requireExclusions(ctx, excluded); err != nil {
 		return err
 	}
 	lists := newLists()
 	defer lists.spool.Close()
 	record := source.Found{Membership: client.Membership{Segment: title, Expiry: client.Never}, Place: "the list"}
-	if err := m.listInto(ctx, lists, expression, record); err != nil {
+	if err := m.listInto(ctx, lists, expression, record, listing); err != nil {
 		return unlisted{err}
-	}
-	if err := m.requireExclusions(ctx, excluded); err != nil { // one may have been emptied just before the list began
-		return err
 	}
 	requests, done := lingering(ctx, tidyTimeout)
 	defer done()
@@ -83,25 +77,9 @@ func (m *importer) sync(ctx context.Context, expression string, excluded []strin
 	return err
 }
 
-// requireExclusions carries out [Options.RequireExclusions].
-func (m *importer) requireExclusions(ctx context.Context, excluded []string) error {
-	if !m.o.RequireExclusions {
-		return nil
-	}
-	for _, title := range excluded {
-		if count, err := m.headcount.Count(ctx, title, client.Linearizable()); err != nil {
-			return err
-		} else if count == 0 {
-			return fmt.Errorf("the audience excludes the segment %q, which has no members: restore its members as docs/RECOVERY.md says, or leave out --require-exclusions if the segment is meant to be empty", title)
-		}
-	}
-	return nil
-}
-
 // listInto adds a copy of record to lists for each user of an expression. It fails unless the list is whole and right.
-func (m *importer) listInto(ctx context.Context, lists *lists, expression string, record source.Found) error {
-	var differs bool
-	for id, err := range m.headcount.AllMembers(ctx, expression, client.Linearizable(), client.Differs(&differs)) {
+func (m *importer) listInto(ctx context.Context, lists *lists, expression string, record source.Found, listing []client.ReadOption) error {
+	for id, err := range m.headcount.AllMembers(ctx, expression, append(slices.Clip(listing), client.Linearizable())...) {
 		if err != nil {
 			return err
 		}
@@ -109,9 +87,6 @@ func (m *importer) listInto(ctx context.Context, lists *lists, expression string
 		if err := lists.add(&record); err != nil {
 			return err
 		}
-	}
-	if differs {
-		return errors.New("PostgreSQL differs from the cluster in a segment of this audience: see headcount status")
 	}
 	return nil
 }

@@ -23,7 +23,7 @@ func (a *Asked) Changes(prefix string) (q feed.Query, format, reason string) {
 	}
 	format, limit, reason := a.Members()
 	if limit == 0 {
-		q.Limit = feed.LimitMax
+		q.Limit, q.Current = feed.LimitMax, !a.AllowIncomplete
 	}
 	if q.Discreet = q.Newest || q.Change != "" || limit == 0; q.Wait > 0 && (q.Newest || limit == 0) {
 		reason = "wait works only for a page of JSON with order=oldest: leave out wait"

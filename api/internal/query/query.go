@@ -14,47 +14,49 @@ import (
 )
 
 // Params is a set of parameters, such as those that a route knows.
-type Params uint32
+type Params uint64
 
 // The parameters, and the sets that several routes know.
 const (
-	Consistency  Params = 1 << iota // consistency=local or linearizable
-	Limit                           // limit=N
-	At                              // at=<instant>
-	Until                           // until=<instant>
-	Step                            // step=<length of time>
-	From                            // from=<instant>
-	To                              // to=<instant>
-	Titles                          // titles=a,b; may be given several times
-	MaxAge                          // max_age=<length of time>
-	Strict                          // strict=true
-	Suppress                        // suppress=<length of time> or never
-	Expression                      // q=<audience>
-	Prefix                          // prefix=<beginning of a title>
-	After                           // after=<title, user ID or cursor>
-	Search                          // search=<part of a title>
-	Sort                            // sort=<key>
-	Order                           // order=asc or desc
-	Offset                          // offset=N
-	Figures                         // figures=false
-	Format                          // format=json or csv
-	MemberFormat                    // format=json, csv, spreadsheet or ndjson
-	CountsFormat                    // format=json or prometheus
-	Segment                         // segment=<title>; may be given several times
-	Wait                            // wait=<length of time>
-	Since                           // since=<instant>
-	Change                          // change=entered, left or erased
-	FeedOrder                       // order=oldest or newest
-	OrderBy                         // order_by=<key of the records>
-	Upload                          // upload=<ID>
-	Version                         // no parameter, but the header Headcount-Min-Version
-	Any                             // whatever: there is nothing to read
+	Consistency     Params = 1 << iota // consistency=local or linearizable
+	Limit                              // limit=N
+	At                                 // at=<instant>
+	Until                              // until=<instant>
+	Step                               // step=<length of time>
+	From                               // from=<instant>
+	To                                 // to=<instant>
+	Titles                             // titles=a,b; may be given several times
+	MaxAge                             // max_age=<length of time>
+	Strict                             // strict=true
+	Suppress                           // suppress=<length of time> or never
+	Expression                         // q=<audience>
+	Prefix                             // prefix=<beginning of a title>
+	After                              // after=<title, user ID or cursor>
+	Search                             // search=<part of a title>
+	Sort                               // sort=<key>
+	Order                              // order=asc or desc
+	Offset                             // offset=N
+	Figures                            // figures=false
+	Format                             // format=json or csv
+	MemberFormat                       // format=json, csv, spreadsheet or ndjson
+	CountsFormat                       // format=json or prometheus
+	Segment                            // segment=<title>; may be given several times
+	Wait                               // wait=<length of time>
+	Since                              // since=<instant>
+	Change                             // change=entered, left or erased
+	FeedOrder                          // order=oldest or newest
+	OrderBy                            // order_by=<key of the records>
+	Upload                             // upload=<ID>
+	AllowEmpty                         // allow_empty_exclusions=true
+	AllowIncomplete                    // allow_incomplete=true
+	Version                            // no parameter, but the header Headcount-Min-Version
+	Any                                // whatever: there is nothing to read
 
 	Read    = Consistency | MaxAge | Version
 	Page    = Prefix | After
 	Listing = Search | Sort | Order | Offset | Limit | Figures | Format
-	Members = Read | Limit | After | MemberFormat
-	Changes = Limit | After | Segment | Wait | Since | Change | FeedOrder | MemberFormat
+	Members = Read | Limit | After | MemberFormat | AllowEmpty | AllowIncomplete
+	Changes = Limit | After | Segment | Wait | Since | Change | FeedOrder | MemberFormat | AllowIncomplete
 )
 
 // names are the parameters in the order in which a refusal lists them.
@@ -88,6 +90,8 @@ var names = [...]struct {
 	{OrderBy, "order_by"},
 	{Upload, "upload"},
 	{Suppress, "suppress"},
+	{AllowEmpty, "allow_empty_exclusions"},
+	{AllowIncomplete, "allow_incomplete"},
 }
 
 // ReasonUpload is why the ID of an upload is refused.
@@ -112,6 +116,8 @@ type Asked struct {
 
 	Expression    string // not yet parsed
 	Prefix, After string
+
+	AllowEmptyExclusions, AllowIncomplete bool
 
 	given Params
 	until int64
@@ -202,11 +208,14 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 		a.Suppress, reason = parseSuppress(value)
 		return Suppress, reason
 	case "strict":
-		var err error
-		if a.Strict, err = strconv.ParseBool(string(value)); err != nil {
-			reason = "strict must be true or false"
-		}
+		a.Strict, reason = parseSwitch(key, value)
 		return Strict, reason
+	case "allow_empty_exclusions":
+		a.AllowEmptyExclusions, reason = parseSwitch(key, value)
+		return AllowEmpty, reason
+	case "allow_incomplete":
+		a.AllowIncomplete, reason = parseSwitch(key, value)
+		return AllowIncomplete, reason
 	case "order_by":
 		a.OrderBy = unescaped(value)
 		if reason = decode.CheckOrderKey(a.OrderBy); reason != "" {
@@ -247,6 +256,14 @@ func (a *Asked) parseParam(key string, value []byte) (param Params, reason strin
 	default:
 		return a.askedListing.parseParam(key, value)
 	}
+}
+
+func parseSwitch(key string, value []byte) (on bool, reason string) {
+	on, err := strconv.ParseBool(string(value))
+	if err != nil {
+		return false, key + " must be true or false"
+	}
+	return on, ""
 }
 
 func parseCountsFormat(value []byte) (prometheus bool, reason string) {

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/internal/draft"
+	"headcount/internal/errcode"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -40,8 +42,11 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	if err != nil {
 		return nil, err
 	}
+	if err := q.CheckExclusions(view.Sizes); err != nil {
+		return nil, err
+	}
 	if rd.Document.Newest().AwaitsResync() { // the cluster is the side that is wrong
-		view.Differs, notice = true, func(context.Context, []string) {}
+		view.Doubt, notice = memberlists.ErrResync, func(context.Context, []string) {}
 	}
 	if i := slices.IndexFunc(q.Expr.Titles, rd.Document.Newest().Copy.Incomplete.Has); i >= 0 {
 		return nil, &fault.Behind{Reason: fmt.Sprintf("nobody was listed: a recovery may have left segment %q half emptied or replaced: "+
@@ -66,14 +71,22 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	switch {
 	case err == nil:
 		return list, nil
-	case errors.Is(err, errNoCopy):
+	case errors.Is(err, errNoCopy), errors.As(err, new(*audience.EmptyExclusion)):
 		return nil, err
+	case errors.Is(err, memberlists.ErrIncomplete):
+		return nil, incomplete(err)
 	case errors.Is(err, memberlists.ErrAfter):
 		return nil, &fault.Invalid{Reason: err.Error()}
 	case errors.Is(err, memberlists.ErrBusy):
 		return nil, &fault.Busy{Reason: err.Error(), RetryAfter: time.Second}
 	}
 	return nil, &fault.Behind{Reason: "nobody was listed: " + pgurl.Discreet(err)}
+}
+
+// incomplete refuses a list that a caller could accept.
+func incomplete(cause error) error {
+	return &fault.Behind{Code: errcode.ListIncomplete, Reason: "nobody was listed: " + cause.Error() +
+		"; to accept that, give --allow-incomplete to the command, or allow_incomplete=true to the API"}
 }
 
 // viewOf returns what the cluster knows about some segments, and a version with all acknowledged writes.
@@ -83,9 +96,9 @@ func (rd *Reader) viewOf(titles []string) (view memberlists.View, latest []write
 		return c.unsortedCounts(least)
 	})
 	state := rd.Document.Newest()
-	view = memberlists.View{
-		Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64),
-		Differs: slices.ContainsFunc(titles, state.Copy.Check.Differs),
+	view = memberlists.View{Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64)}
+	if slices.ContainsFunc(titles, state.Copy.Check.Differs) {
+		view.Doubt = memberlists.ErrDiffers
 	}
 	for _, s := range counts {
 		if slices.Contains(titles, s.Title) {
@@ -108,7 +121,7 @@ func including(version []write.ShardIndex, snapshot pglayout.Progress) []write.S
 var errNoCopy = &fault.Refused{Reason: "members are listed from PostgreSQL, because the cluster keeps no IDs, but this node has no PostgreSQL: " +
 	"set postgres.url on all nodes, and write the memberships again"}
 
-// judge returns the age of a snapshot, or a [memberlists.ErrBehind].
+// judge returns the age of a snapshot, and a [memberlists.ErrBehind] if a later one is needed.
 //
 // A cursor stops at the last entry that had rows, so it cannot be compared with a version:
 // the question is whether the first entry that the snapshot lacks is a needed one.
@@ -130,17 +143,22 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 	for _, b := range backlogs {
 		acked[b.Shard] = cmp.Or(acked[b.Shard], b.Acked)
 	}
+	var lost error
 	for _, b := range backlogs {
+		if b.Dropped || q.Progress[b.Shard].Done < acked[b.Shard] || q.Progress[b.Shard].Resynced < rd.Document.Newest().NotedResync(b.Shard) {
+			lost = memberlists.Lacking("it has lost writes of shard %d", b.Shard)
+		}
 		switch {
 		case b.Off:
 			return 0, errNoCopy
-		case b.Dropped, q.Progress[b.Shard].Done < acked[b.Shard], q.Progress[b.Shard].Resynced < rd.Document.Newest().NotedResync(b.Shard):
-			return 0, fmt.Errorf("%w: it has lost writes of shard %d", memberlists.ErrBehind, b.Shard)
 		case b.Changes, slices.ContainsFunc(q.Progress[b.Shard].Held, func(title string) bool { return slices.Contains(q.Titles, title) }):
 			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", memberlists.ErrBehind)
 		case b.First > 0:
 			age = max(age, time.Duration(rd.Clock.Now()-b.Since)*time.Second)
 		}
+	}
+	if lost != nil {
+		return age, lost
 	}
 	lacks := func(shard uint32, index uint64) bool {
 		return backlogs[shard].First > 0 && backlogs[shard].First <= index
@@ -151,7 +169,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 			missing = missing || n.Index > 0 && lacks(parent, index)
 		}
 		if missing {
-			return 0, fmt.Errorf("%w: it lacks writes of shard %d that this read asks for", memberlists.ErrBehind, n.Shard)
+			return age, memberlists.Lacking("it lacks acknowledged writes of shard %d", n.Shard)
 		}
 	}
 	return age, nil

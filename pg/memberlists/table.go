@@ -1,0 +1,98 @@
+package memberlists
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"headcount/internal/audience"
+	"headcount/pg/compare"
+)
+
+// Table checks all rows of one snapshot against the cluster's memory, by the rules of a list. Call [Table.Check] for each batch of
+// rows, in the order of their IDs, and then [Table.Audit].
+type Table struct {
+	view    View
+	lookups *compare.Lookups
+	horizon int64 // see [selection]
+
+	tallies  map[string]*tally
+	atStart  map[string]*audience.Pending
+	withheld map[string]int // by title
+}
+
+// NewTable begins the check of a snapshot that has been taken. Of the view it needs the time, the sizes of all segments and
+// the Auditor.
+func NewTable(ctx context.Context, v View, lookups *compare.Lookups) (_ *Table, err error) {
+	t := &Table{view: v, lookups: lookups, horizon: v.horizonAt(v.Now()), tallies: map[string]*tally{}, withheld: map[string]int{}}
+	for title := range v.Sizes {
+		t.tallies[title] = &tally{whole: true}
+	}
+	t.atStart, err = t.pending(ctx)
+	return t, err
+}
+
+// Check calls take for each row that the cluster confirms, and for each that has expired, which it cannot confirm.
+func (t *Table) Check(ctx context.Context, rows []compare.Row, take func(r compare.Row, confirmed bool) error) error {
+	ids := make([]string, len(rows))
+	for i, r := range rows {
+		ids[i] = r.ID
+	}
+	held := make(map[[2]string]int64, len(rows))
+	if err := t.lookups.Each(ctx, ids, true, func(r compare.Row) { held[[2]string{r.ID, r.Segment}] = r.Expiry }); err != nil {
+		return fmt.Errorf("the rows could not be checked against the cluster: %w", err)
+	}
+	now := t.view.Now()
+	for _, r := range rows {
+		if t.tallies[r.Segment] == nil {
+			t.tallies[r.Segment] = new(tally) // the segment is newer than the sizes, or has no members
+		}
+		expiry, isMember := held[[2]string{r.ID, r.Segment}]
+		t.tallies[r.Segment].note(r.Expiry > t.horizon, expiry > t.horizon, !isMember && r.Expiry > now+expirySlack)
+		if !isMember && r.Expiry > now {
+			t.withheld[r.Segment]++
+		} else if err := take(r, isMember); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Withheld returns how many unexpired rows the cluster has not confirmed.
+func (t *Table) Withheld() (rows int) {
+	for _, n := range t.withheld {
+		rows += n
+	}
+	return rows
+}
+
+// Audit returns an [ErrIncomplete] if the rows that were taken may lack memberships.
+func (t *Table) Audit(ctx context.Context) error {
+	atEnd, err := t.pending(ctx)
+	if err != nil {
+		return err
+	}
+	for _, title := range slices.Sorted(maps.Keys(t.tallies)) {
+		switch end := atEnd[title]; {
+		case t.withheld[title] > 0 && (end == nil || end.Rewritten):
+			return incomplete(fmt.Sprintf("the segment %q may have been emptied or replaced while it was read: export again", title))
+		case t.tallies[title].differs(t.atStart[title], end):
+			return fmt.Errorf("segment %q: %w", title, ErrDiffers)
+		}
+	}
+	return nil
+}
+
+func (t *Table) pending(ctx context.Context) (map[string]*audience.Pending, error) {
+	titles := slices.Collect(maps.Keys(t.tallies))
+	pending, err := t.view.Auditor.Pending(ctx, titles, t.horizon, PendingOfStream)
+	if err != nil {
+		return nil, fmt.Errorf("the rows could not be checked against the cluster: %w", err)
+	}
+	byTitle := make(map[string]*audience.Pending, len(titles))
+	for i, title := range titles {
+		byTitle[title] = figuresOf(pending, i)
+	}
+	return byTitle, nil
+}
