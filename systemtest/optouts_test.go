@@ -20,7 +20,7 @@ import (
 	"headcount/systemtest/internal/postgres"
 )
 
-func TestRenamingAnExclusionIsNamedAndFound(t *testing.T) {
+func TestRenamingAnExclusionIsNamed(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{TickSchedule: "@every 2s"})
 	s.put("optout", "never", "bob")
@@ -31,28 +31,7 @@ func TestRenamingAnExclusionIsNamedAndFound(t *testing.T) {
 	for _, words := range []string{`"reachable" excludes "optout"`, "is watched", "the history"} {
 		renamed.Want(t, 0, words)
 	}
-	for range 2 { // the second time, only the history knows that it had members
-		if f := s.AwaitFinding(finding.ExclusionEmpty, ""); !strings.Contains(f.Message, `["optout"]`) {
-			t.Error(f.Message)
-		}
-		s.Restart(s.Nodes[0])
-	}
-	s.put("optout", "never", "bob")
-	s.AwaitNoFinding(finding.ExclusionEmpty)
-}
-
-func TestAProtectedTitleWithoutMembersIsAFinding(t *testing.T) {
-	harness.ParallelLight(t)
-	s := &site{Cluster: harness.NewCluster(t, 1, harness.Settings{More: "write: {protected_segments: [optout bounced]}\n"}), t: t}
-	s.StartAll()
-	s.put("optout", "never", "bob")
-	s.AwaitFinding(finding.ProtectedEmpty, "")
-	s.run("dismiss", string(finding.ProtectedEmpty)).Want(t, 0, "")
-	s.AwaitNoFinding(finding.ProtectedEmpty)
-	s.run("set", "write.protected_segments", "[optout bounced, optout*]").Want(t, 0, "")
-	s.AwaitFinding(finding.ProtectedEmpty, "")
-	s.run("set", "write.protected_segments", "[optout]").Want(t, 0, "")
-	s.AwaitNoFinding(finding.ProtectedEmpty)
+	s.run("members", "--saved", "reachable").Want(t, 1, "which has no members")
 }
 
 func TestASuppressionThatEndsWarnsOfOptOuts(t *testing.T) {

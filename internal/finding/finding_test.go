@@ -111,6 +111,18 @@ func TestWhatCannotBeJudgedIsKept(t *testing.T) {
 	}
 }
 
+func TestStoredRecordsOfRetiredCodesAreCleared(t *testing.T) {
+	records := Records{{Finding: Finding{Code: "protected-empty"}, Dismissed: true}, {Finding: Finding{Code: "exclusion-empty"}}}
+	var recorder Recorder
+	recorder.Changes(records, Evidence{}, time.Unix(0, 0))
+	for _, change := range recorder.Changes(records, Evidence{}, time.Unix(60, 0)) {
+		records = records.Apply(change)
+	}
+	if len(records) > 0 {
+		t.Errorf("%+v", records)
+	}
+}
+
 func TestADismissalCoversNoLaterEvent(t *testing.T) {
 	seen, later := New(RowsRefused, "one").At(10), New(RowsRefused, "two").At(90)
 	if got := (Records{{Finding: later}}).Apply(Change{Dismiss: &seen}).Show(nil); len(got) != 1 {

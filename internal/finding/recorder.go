@@ -29,11 +29,16 @@ type Evidence struct {
 	Resynced  uint64    // changes with each resync that ends
 }
 
+// retired are the codes that only earlier releases report. Their records may be in a stored document.
+var retired = []Code{"protected-empty", "exclusion-empty"}
+
 // clears reports whether a record that no node reports may be removed. The record of a dismissed event only has to outlive the
 // reports of that event.
 func (e Evidence) clears(r Record) bool {
 	kind := r.Code.Kind()
 	switch {
+	case slices.Contains(retired, r.Code):
+		return true
 	case !kind.Lasts: // it is from a later release
 		return false
 	case kind.Event:

@@ -1,5 +1,5 @@
 // Package audiences keeps the saved audiences of a cluster: change.go writes their definitions to the document, pass.go
-// counts them on the leader of shard 0, latest.go brings the counts to every node, and exclusions.go notices empty opt-out lists.
+// counts them on the leader of shard 0, and latest.go brings the counts to every node.
 // See docs/design/SAVED_AUDIENCES.md.
 package audiences
 
@@ -13,7 +13,6 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"headcount/internal/errcode"
-	"headcount/internal/finding"
 	"headcount/internal/saved"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -30,8 +29,7 @@ type Service struct {
 
 	changing *semaphore.Weighted // held while this node changes a definition
 	latest   atomic.Pointer[latest]
-	found    atomic.Pointer[[]finding.Finding] // see [Service.WatchExclusions]
-	worked   atomic.Int64                      // nanoseconds, by the passes of this node
+	worked   atomic.Int64 // nanoseconds, by the passes of this node
 
 	lastSync struct {
 		sync.Mutex

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"headcount/internal/finding"
-	"headcount/node/internal/audiences"
 	"headcount/node/internal/capacity"
 	"headcount/node/internal/checks"
 	"headcount/node/internal/clock"
@@ -50,7 +49,6 @@ type Env struct {
 	Resyncs  *resync.Runner
 	Replacer *replace.Replacer
 	Checks   *checks.Checker
-	Saved    *audiences.Service
 	Logger   *slog.Logger
 }
 
