@@ -79,6 +79,7 @@ var gateTests = harness.Suite{
 	TestAReceiverForgetsAUserWhoseErasureOvertakesARepeatedReplacement,
 
 	// Nobody is handed out who was erased or has opted out.
+	TestDefaultsHandOutNobodyWhoLeft,
 	TestListsOfADamagedTable,
 	TestListsHonourWritesInQuarantine,
 	TestARestoredClusterListsOnlyWhomItCounts,
