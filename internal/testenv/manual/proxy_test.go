@@ -2,6 +2,7 @@ package manual
 
 import (
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -43,6 +44,18 @@ func after(pass, reply http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		pass(httptest.NewRecorder(), r)
 		reply(w, r)
+	}
+}
+
+// holdReply passes a request on, and returns the node's reply only once it is released.
+func holdReply(pass http.HandlerFunc, released <-chan struct{}) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		reply := httptest.NewRecorder()
+		pass(reply, r)
+		<-released
+		maps.Copy(w.Header(), reply.Header())
+		w.WriteHeader(reply.Code)
+		w.Write(reply.Body.Bytes())
 	}
 }
 

@@ -3,6 +3,7 @@ package manual
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -121,7 +122,13 @@ type scenario struct {
 	path  string                      // of the requests that proxy takes and check sees, with what lies below; "": writes
 	urls  func(proxy string) []string // nil: the proxy's
 	check func(*testing.T, []post)
+
+	// heldReply is the number, from 1, of a write that takes effect, but whose reply waits for a lookup of the [releaser].
+	heldReply int
 }
+
+// releaser is a part of a user's ID: see [scenario.heldReply].
+const releaser = "Releaser"
 
 func (s scenario) run(t *testing.T, drivers []driver, pass http.HandlerFunc, token string) {
 	chosen := slices.DeleteFunc(slices.Clone(drivers), func(d driver) bool { return s.only != "" && !strings.Contains(s.only, d.name) })
@@ -153,17 +160,25 @@ func (s scenario) startProxy(t *testing.T, pass http.HandlerFunc) (url string, p
 	}
 	var mu sync.Mutex
 	var seen []post
+	released, release := context.WithCancel(t.Context())
+	t.Cleanup(release)
 	url = serve(t, func(w http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		r.Body = io.NopCloser(bytes.NewReader(body))
 		isWrite := r.URL.Path == "/users" || r.Method == http.MethodDelete
 		if s.path == "" && !isWrite || !strings.HasPrefix(r.URL.Path, s.path) {
+			if strings.Contains(r.URL.Path+string(body), releaser) {
+				release()
+			}
 			pass(w, r)
 			return
 		}
-		body, _ := io.ReadAll(r.Body)
-		r.Body = io.NopCloser(bytes.NewReader(body))
 		mu.Lock()
 		handle := proxy[min(len(seen), len(proxy)-1)]
 		seen = append(seen, post{time.Now(), r.RemoteAddr, bytes.Count(body, []byte(`"ID"`))})
+		if len(seen) == s.heldReply {
+			handle = holdReply(handle, released.Done())
+		}
 		mu.Unlock()
 		handle(w, r)
 	})

@@ -66,6 +66,13 @@ func TestWriters(t *testing.T) {
 		}
 	}
 
+	// whileHeldUp gives commands to a writer that waits for the reply to its first record. A sleep beyond RetryFor makes the records
+	// before it overdue, however much longer it takes.
+	heldUp := clientOptions{RetryFor: 5, Interval: 0.05, Timeout: 3600}
+	whileHeldUp := func(commands string) string {
+		return "put @" + releaser + " other\nadd @1 @\nawait @1\n" + commands + "await @" + releaser + "\ncount @\n"
+	}
+
 	drivers := buildDrivers(t)
 	for _, s := range []scenario{
 		{name: "by time", options: clientOptions{Interval: 0.05}, script: "add @ s\nawait @\n"},
@@ -131,13 +138,14 @@ func TestWriters(t *testing.T) {
 			script: "add u1 @\nclose 60\n", prints: "u1 unknown -\n", check: sizes(1),
 		},
 		{
-			name: "sends nothing late beside a repeated record", options: clientOptions{RetryFor: 2, Interval: 0.05}, proxy: handlers{slow, pass},
-			script: "add u1 @\nsleep 0.5\nadd often @\nadd once @\n" + strings.Repeat("sleep 0.5\nadd often @\n", 5) + "count @\n",
-			prints: "once not-applied -\ncount 2\n", check: sizes(1, 1),
+			name: "sends nothing late beside a repeated record", options: heldUp, heldReply: 2,
+			script: whileHeldUp("add often @\nadd once @\nsleep 6\nadd often @\n"),
+			prints: "done\nonce not-applied -\ncount 2\n", check: sizes(1, 1, 1),
 		},
 		{
-			name: "gives each record its own time", options: clientOptions{RetryFor: 3, Interval: 0.05}, proxy: handlers{slow, pass},
-			script: "add u1 @\nsleep 0.5\nadd u2 @\nsleep 3\nadd u3 @\ncount @\n", prints: "u2 not-applied -\ncount 2\n", check: sizes(1, 1),
+			name: "gives each record its own time", options: heldUp, heldReply: 2,
+			script: whileHeldUp("add u2 @\nsleep 6\nadd u3 @\n"),
+			prints: "done\nu2 not-applied -\ncount 2\n", check: sizes(1, 1, 1),
 		},
 
 		{
