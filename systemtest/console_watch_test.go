@@ -131,6 +131,7 @@ func TestConsoleShowsWarnings(t *testing.T) {
 	b.Follow("#audience?all=sports&none=" + url.QueryEscape(name))
 	b.SeesTexts("#without-members .warn", warning)
 	b.TabTo("[name=examples]", "\r")
+	b.TabTo("#members [name=confirm]", "\r")
 	b.SeesTexts("#members .warn", warning)
 	b.TabTo("[name=csv]", "\r")
 	b.Download("audience.csv", func() { b.TabTo("#members [name=confirm]", "\r") })
@@ -138,7 +139,6 @@ func TestConsoleShowsWarnings(t *testing.T) {
 	b.Look("warnings")
 
 	b.TabTo("[name=audience]", "mine\r")
-	b.TabTo(".editor [name=confirm]", "\r")
 	b.Shows("h1", "mine")
 	b.SeesTexts("#without-members .warn", warning)
 }

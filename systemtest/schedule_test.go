@@ -107,5 +107,6 @@ var gateTests = harness.Suite{
 	TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails,
 	TestACheckDoesNotPassAStuckOrRefusedErasure,
 	TestConsoleList,
+	TestConsoleUsesWhatItShows,
 	TestDevLogsNoWarning,
 }

@@ -39,15 +39,19 @@ export const writeSeconds = 30;
 // nodeURL is what the paths of the API follow: the node's address, with a proxy's path prefix if there is one.
 export const nodeURL = location.origin + location.pathname.replace(/\/[^/]*$/, "");
 
+/** @typedef {{code?: string, detail?: string, reasons?: string[], emptySegments?: string[]}} Problem the body of an error */
+
 /** Failure is a request that did not succeed. Its message is a sentence for the user, without the full stop. */
 export class Failure extends Error {
   /**
    * @param {string} message
    * @param {number} status the HTTP status, or 0 if no node has answered
+   * @param {Problem} [problem]
    */
-  constructor(message, status) {
+  constructor(message, status, problem) {
     super(message);
     this.status = status;
+    this.problem = problem;
   }
 }
 
@@ -98,10 +102,11 @@ export async function send(path, { seconds = 6, signal, question, method = quest
   signal?.throwIfAborted();
   if (reply.status === 401 && sent) token.refuse(sent);
   if (reply.ok) return { body, headers: reply.headers };
-  const said = explanation(reply.headers.get("Content-Type") ?? "", await body.text());
+  const problem = problemIn(reply.headers.get("Content-Type") ?? "", await body.text());
+  const said = problem?.detail ?? problem?.reasons?.join("; ");
   // A node explains a 503 in an operator's terms.
-  if (said && reply.status === 503) throw new Failure(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503);
-  throw new Failure(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status);
+  if (said && reply.status === 503) throw new Failure(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503, problem);
+  throw new Failure(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status, problem);
 }
 
 /**
@@ -112,16 +117,15 @@ export const warningIn = (headers) => headers.get("Headcount-Warning")?.slice(1,
   .replace(/\\(?:u(\w{4})|U(\w{8})|(["\\]))/g, (_, short, long, plain) => plain ?? String.fromCodePoint(parseInt(short ?? long, 16)));
 
 /**
- * explanation finds a node's own words in the body of an error.
+ * problemIn finds a node's own words in the body of an error.
  * @param {string} type
  * @param {string} text
- * @returns {string | undefined}
+ * @returns {Problem | undefined}
  */
-function explanation(type, text) {
-  if (type.startsWith("text/plain")) return text.trim() || undefined;
+function problemIn(type, text) {
+  if (type.startsWith("text/plain")) return { detail: text.trim() || undefined };
   try {
-    const problem = JSON.parse(text);
-    return problem.detail ?? problem.reasons?.join("; ");
+    return JSON.parse(text);
   } catch {
     return undefined;
   }

@@ -4,6 +4,7 @@ import { copyable, countCommand, exportCommand, folded } from "./commands.js";
 import { failed, h, named, segmentLink, show, table, warned } from "./dom.js";
 import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
 import { figure, shareBar } from "./figures.js";
+import { gate } from "./gate.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
 import { saveForm } from "./saved-forms.js";
@@ -46,7 +47,7 @@ export function audienceView(state, changed) {
   /** @type {Map<string, Counted & {at: Date}>} */
   const answers = new Map();
 
-  const editors = groups.map((group) => groupEditor(group, audience[group], update));
+  const editors = groups.map((group) => groupEditor(group, audience[group], update, settle));
   const day = h("input", { id: "day", type: "date", min: dayIn(0), max: "9998-12-31", value: audience.day || dayIn(7), onchange: chooseDay });
   const hint = h("p", { class: "notice" });
   const [now, later] = [h("div", { id: "count-now", role: "status" }), h("div", { id: "count-later", role: "status" })];
@@ -68,6 +69,15 @@ export function audienceView(state, changed) {
       h("section", {}, h("h2", {}, "Share"), link.element,
         folded("commands that count and export", "the role read, and for the export also monitor", curl.element, exported.element,
           h("small", {}, "For the export, set ", h("code", {}, "HEADCOUNT_POSTGRES_URL"), " to the database’s URL.")))));
+
+  const gated = gate(results);
+
+  // settle lets the audience be used only while the chips are all that the screen says about it.
+  function settle() {
+    const reason = editors.map((e) => e.unsettled()).find(Boolean) ?? "";
+    gated.shutFor(results.hidden ? "" : reason);
+    members.about(reason ? "" : expressionOf(audience));
+  }
 
   function chooseDay() {
     audience.day = day.value;
@@ -133,7 +143,7 @@ export function audienceView(state, changed) {
 
   return {
     title: "Audience",
-    content: [h("div", { class: "groups" }, editors.map((e) => e.element)), hint, results],
+    content: [h("div", { class: "groups" }, editors.map((e) => e.element)), hint, gated.element],
     expensive: true,
     close: members.close,
     async refresh(signal) {
@@ -148,7 +158,7 @@ export function audienceView(state, changed) {
       if (end) curl.set(countCommand(q, end), `Count it at the end of ${dayName(day.value)}, from a shell`);
       else curl.set(countCommand(q));
       exported.set(exportCommand(q));
-      members.about(q);
+      settle();
       if (q) await count(q, signal);
     },
   };
@@ -159,27 +169,42 @@ export function audienceView(state, changed) {
  * @param {Group} group
  * @param {string[]} titles
  * @param {() => void} update
+ * @param {() => void} edited is called when the text of its field has changed
  */
-function groupEditor(group, titles, update) {
+function groupEditor(group, titles, update, edited) {
   const chips = h("ul", { class: "chips", "aria-label": labels[group] });
-  const field = titleField({ id: group, label: labels[group], action: "Add", offers: (title) => !titles.includes(title), take: (title) => set([...titles, title]) });
+  const field = titleField({ id: group, label: labels[group], action: "Add", offers: (title) => !titles.includes(title), take, edited });
+  const element = h("div", { class: "group" }, field.element, chips);
+
+  /** @param {string} title may come late, when the user is typing into another field */
+  function take(title) {
+    set([...titles, title], element.contains(document.activeElement));
+  }
 
   function draw() {
     chips.replaceChildren(...titles.map((title) => h("li", {}, segmentLink(title),
       h("button", { "aria-label": "Remove " + title, onclick: () => set(titles.filter((t) => t !== title)) }, "×"))));
   }
 
-  /** @param {string[]} wanted */
-  function set(wanted) {
+  /**
+   * @param {string[]} wanted
+   * @param {boolean} [focus] whether the field gets the focus
+   */
+  function set(wanted, focus = true) {
     titles.splice(0, titles.length, ...new Set(wanted));
     draw();
-    field.focus();
+    if (focus) field.focus();
     update();
   }
 
   draw();
   return {
-    element: h("div", { class: "group" }, field.element, chips),
+    element,
+    /** unsettled says why the chips are not all of the group, or returns "". */
+    unsettled() {
+      if (field.hasText()) return `The text in “${labels[group]}” is not added yet. To save or download, first press Add or clear the field.`;
+      return field.isCompleting() ? `Adding the title to “${labels[group]}”…` : "";
+    },
     /** @type {(title: string, meant: string) => void} */
     replace(title, meant) {
       if (titles.includes(title)) set(titles.map((t) => (t === title ? meant : t)));

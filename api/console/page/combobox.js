@@ -7,25 +7,27 @@ const optionsMax = 8;
 
 /**
  * titleField is a form that completes titles: an ARIA combobox whose list selects nothing by itself. Enter takes the
- * option that the arrow keys have reached, or else a sole completion. The button takes the text exactly as typed, so any
- * title can be given.
+ * option that the arrow keys have reached, or else a sole completion that has the typed words whole. The button takes the
+ * text exactly as typed, so any title can be given.
  * @param {object} field
  * @param {string} field.id
  * @param {string} field.label
  * @param {string} field.action the button's text
  * @param {(title: string) => boolean} field.offers whether a title is worth offering
  * @param {(title: string) => void} field.take
+ * @param {() => void} [field.edited] is called when hasText or isCompleting may have changed
  */
-export function titleField({ id, label, action, offers, take }) {
+export function titleField({ id, label, action, offers, take, edited }) {
   /** @type {import("./names.js").Segment[]} */
   let options = [];
   let active = -1;
   let asking = new AbortController();
+  let completing = 0; // texts that Enter has removed from the field, and whose titles are not known yet
 
   const input = h("input", {
     id, role: "combobox", "aria-autocomplete": "list", "aria-controls": id + "-options", "aria-expanded": "false",
     placeholder: "Find a segment", required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false",
-    oninput: suggest, onclick: suggest, onblur: close, onkeydown,
+    oninput, onclick: suggest, onblur: close, onkeydown,
   });
   const list = h("ul", { id: id + "-options", role: "listbox", "aria-label": "Titles", tabindex: -1, hidden: "", onmousedown: (e) => e.preventDefault(), onclick });
   const announcement = h("span", { class: "unseen", role: "status" });
@@ -38,6 +40,11 @@ export function titleField({ id, label, action, offers, take }) {
     if (active < 0) input.removeAttribute("aria-activedescendant");
     else input.setAttribute("aria-activedescendant", `${id}-${active}`);
     list.children[active]?.scrollIntoView({ block: "nearest" });
+  }
+
+  function oninput() {
+    suggest();
+    edited?.();
   }
 
   async function suggest() {
@@ -82,11 +89,15 @@ export function titleField({ id, label, action, offers, take }) {
    * @param {string} typed
    */
   async function complete(typed) {
+    completing++;
     clear();
+    edited?.();
     const found = await completions(typed, 4 * optionsMax, new AbortController().signal).catch(() => ({ segments: [], all: false }));
     const offered = found.segments.filter((s) => s.title === typed || offers(s.title));
     const isSole = found.all && offered.length === 1 && spellsOut(offered[0].title, typed);
+    completing--;
     take(isSole ? offered[0].title : typed);
+    edited?.();
   }
 
   /** @param {MouseEvent} event */
@@ -107,6 +118,7 @@ export function titleField({ id, label, action, offers, take }) {
   function choose(title) {
     clear();
     take(title);
+    edited?.();
   }
 
   function clear() {
@@ -117,5 +129,5 @@ export function titleField({ id, label, action, offers, take }) {
 
   const element = h("form", { class: "title-field", onsubmit },
     h("label", { for: id }, label), h("div", { class: "combobox" }, input, list), h("button", {}, action), announcement);
-  return { element, focus: () => input.focus() };
+  return { element, focus: () => input.focus(), hasText: () => input.value !== "", isCompleting: () => completing > 0 };
 }

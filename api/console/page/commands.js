@@ -31,7 +31,7 @@ export const importCommand = (title) => `headcount import --url ${quoted(nodeURL
 /** @param {string} name of a saved audience. It may begin with a dash, so it stands behind the flags. */
 export function followCommand(name) {
   const [url, segment] = [quoted(nodeURL), quoted(name + "-now")];
-  return `headcount watch --url ${url} -- ${segment} && headcount saved sync --url ${url} --to ${segment} --every 5m --require-exclusions -- ${quoted(name)}`;
+  return `headcount watch --url ${url} -- ${segment} && headcount saved sync --url ${url} --to ${segment} --every 5m -- ${quoted(name)}`;
 }
 
 /**

@@ -53,7 +53,7 @@ export function eventList(title) {
 
   return {
     element: h("section", { id: "events", hidden: "" }, h("h2", {}, "Who entered and left"),
-      h("div", { class: "toolbar", onchange: list.drop }, h("label", {}, "Events", kind), h("label", {}, "Period", period)), list.elements),
+      h("div", { class: "toolbar", onchange: () => list.drop() }, h("label", {}, "Events", kind), h("label", {}, "Period", period)), list.elements),
     drop: list.drop,
   };
 }

@@ -40,35 +40,49 @@ export function expressionOf({ all, any, none }) {
   return [...all.map(spelled), grouped, ...none.map((title) => "NOT " + spelled(title))].filter(Boolean).join(" AND ");
 }
 
+// wordPattern finds titles, operators and parentheses. A node also takes U+0085 for a space.
+const wordPattern = /"(?:[^"\\]|\\.)*"|[()]|[^\s\x85()"]+/g;
+
 /** @type {(q: string) => string[]} */
-const wordsOf = (q) => q.match(/"(?:[^"\\]|\\.)*"|[()]|[^\s()"]+/g) ?? [];
+const wordsOf = (q) => q.match(wordPattern) ?? [];
 
 /** @type {(word: string) => string} */
 const titleOf = (word) => (word.startsWith('"') ? JSON.parse(word) : word);
 
 /**
- * excludedIn returns the titles that stand under an odd number of NOTs. The cluster refuses an expression that is malformed.
+ * withPrecedence adds the parentheses that an expression implies where it mixes AND and OR, so that "a OR b AND NOT c"
+ * becomes "a OR (b AND NOT c)". It changes nothing else.
  * @param {string} q
  */
-export function excludedIn(q) {
-  /** @type {Set<string>} */
-  const titles = new Set();
-  const around = [false]; // for each open parenthesis, whether it is negated
-  let negated = false; // the next title or parenthesis, within the innermost one
-  const words = wordsOf(q);
-  for (const [i, word] of words.entries()) {
-    if (/^not$/i.test(word)) {
-      if (i > 0 && !/^(and|or|not|\()$/i.test(words[i - 1])) return []; // "a NOT b", for which the cluster has better advice
-      negated = !negated;
+export function withPrecedence(q) {
+  /** @typedef {{start?: number, end?: number, hasAnd?: boolean}} Operand of OR, with its offsets in q */
+  /** @type {Operand[][]} For the whole and for each open parenthesis, the operands so far. */
+  const levels = [[{}]];
+  const everyLevel = [...levels];
+  for (const { 0: word, index } of q.matchAll(wordPattern)) {
+    if (word === ")" && levels.length > 1) levels.pop();
+    const operands = levels[levels.length - 1];
+    if (/^or$/i.test(word)) {
+      operands.push({});
       continue;
     }
-    const excludes = negated !== !!around.at(-1);
-    if (word === "(") around.push(excludes);
-    else if (word === ")") around.pop();
-    else if (excludes && !/^(and|or)$/i.test(word)) titles.add(titleOf(word));
-    negated = false;
+    const operand = operands[operands.length - 1];
+    operand.start ??= index;
+    operand.end = index + word.length;
+    operand.hasAnd ||= /^and$/i.test(word);
+    if (word === "(") {
+      const inner = [{}];
+      levels.push(inner);
+      everyLevel.push(inner);
+    }
   }
-  return [...titles];
+  const bare = everyLevel.filter((operands) => operands.length > 1).flat().filter((operand) => operand.hasAnd);
+  const characters = q.split("");
+  for (const { start = 0, end = 1 } of bare) {
+    characters[start] = "(" + characters[start];
+    characters[end - 1] += ")";
+  }
+  return characters.join("");
 }
 
 /**

@@ -1,20 +1,22 @@
 import { send, warningIn } from "./api.js";
-import { counted, h, named, warned } from "./dom.js";
+import { h, named, warned } from "./dom.js";
 import { listing } from "./listing.js";
 
 const examples = 10;
 
 /**
- * memberList shows some users of a segment or an audience, and downloads all.
+ * memberList shows some users of a segment or an audience, and downloads all. It asks for an audience by the expression
+ * that is on the screen, and never by a name, which may stand for another expression by now.
  * @param {string} path what "/users" follows
  * @param {string} name of the file, without its ending
+ * @param {(signal: AbortSignal) => Promise<unknown>} [check] precedes each request, and calls about if the screen is outdated
  */
-export function memberList(path, name) {
+export function memberList(path, name, check) {
   let q = "";
 
-  /** @param {import("./api.js").Options} options */
-  async function some(options) {
-    const { body, headers } = await send(`${path}/users?limit=${examples}`, options);
+  /** @type {import("./listing.js").Read} */
+  async function some(options, consent) {
+    const { body, headers } = await send(`${path}/users?limit=${examples}${consent}`, options);
     /** @type {{users: {ID: string}[], next: string | null, warning?: string}} */
     const { users, next, warning } = JSON.parse(await body.text());
     options.signal?.throwIfAborted();
@@ -29,25 +31,23 @@ export function memberList(path, name) {
     name,
     path: (format) => `${path}/users?format=${format}`,
     question: () => (path === "audience" ? { q } : undefined),
-    expression: () => q,
+    check,
     remarks: (headers) => doubts(headers, warningIn(headers)),
   });
 
   return {
     element: h("section", { id: "members" }, h("h2", {}, "Members"), list.elements),
-    /** @param {string} expression the audience's present one; what was listed for another is dropped */
+    /** @param {string} expression the one on the screen, or "" while there is none; what was listed for another is dropped */
     about(expression) {
-      if (expression !== q) list.drop();
+      if (expression !== q) list.drop("The audience has changed.");
       q = expression;
     },
     close: list.drop,
   };
 }
 
-/** @type {(headers: Headers, warning?: string) => HTMLElement[]} */
-function doubts(headers, warning) {
-  const seconds = Math.ceil(Number(headers.get("Headcount-Copy-Age")));
-  const copy = headers.has("Headcount-Copy-Differs") ? warned("this list may lack members, because the database that it comes from (PostgreSQL) does not agree with the live counts. Tell your administrator")
-    : seconds ? [h("p", { class: "faint" }, `Users who were added in the last ${counted(seconds, "second")} may be missing from this list.`)] : [];
-  return [...warned(warning), ...copy];
-}
+/**
+ * doubts repeats what the user has accepted in order to get a list.
+ * @type {(headers: Headers, warning?: string) => HTMLElement[]}
+ */
+const doubts = (headers, warning) => [...warned(warning), ...warned(headers.has("Headcount-Copy-Differs") ? "this list may lack members" : undefined)];

@@ -3,7 +3,7 @@
 // have the user press Enter.
 import { Failure, hasStatus, send, writeSeconds } from "./api.js";
 import { failedWrite, h, instant, named } from "./dom.js";
-import { confirmation, emptyExclusions } from "./exclusions.js";
+import { withPrecedence } from "./expression.js";
 import { checkName, described, pathOf, versionOf } from "./saved.js";
 
 /** @typedef {import("./saved.js").Version} Version */
@@ -34,18 +34,17 @@ async function write(name, content, was) {
  * @param {HTMLElement[]} form.fields
  * @param {() => string} form.name
  * @param {(replaced?: Version) => Content} [form.content] without it, the form deletes
+ * @param {(goOn: () => void) => HTMLElement | undefined} [form.doubt] returns a question that must be answered before the write
  * @param {Version} [form.was]
  * @param {(name: string) => void} form.done
  * @param {() => void} [form.cancel]
  */
-function writeForm({ fields, name, content, was, done, cancel }) {
+function writeForm({ fields, name, content, doubt, was, done, cancel }) {
   const [action, past, insist] = content ? ["Save", "saved", "Replace it with mine"] : ["Delete", "deleted", "Delete it anyway"];
   const submit = h("button", { name: "write" }, action);
   const outcome = h("div", { role: "alert" });
   const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)) }, fields,
     h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: () => submit.ariaDisabled || cancel() }, "Cancel") : []), outcome);
-
-  let confirmed = ""; // the expression whose empty exclusions the user has accepted
 
   /** @param {Version} [seen] */
   async function attempt(seen) {
@@ -57,11 +56,9 @@ function writeForm({ fields, name, content, was, done, cancel }) {
       const target = name();
       checkName(target);
       const replaced = seen?.name === target ? seen : undefined; // the user may have typed another name since
-      const wanted = content?.(replaced);
-      const q = wanted?.q ?? "";
-      const empty = q === confirmed ? [] : await emptyExclusions(q);
-      const conflict = empty.length ? undefined : await write(target, wanted, replaced);
-      if (empty.length) outcome.append(confirmation(empty, "Not saved.", "Save it anyway", () => ((confirmed = q), attempt(seen))));
+      const question = doubt?.(() => attempt(seen));
+      const conflict = question ? undefined : await write(target, content?.(replaced), replaced);
+      if (question) outcome.append(question);
       else if (conflict) outcome.append(wayOn(conflict.theirs));
       else if (form.isConnected) done(target);
     } catch (error) {
@@ -104,7 +101,28 @@ export function saveForm(suggested, q) {
 export function changeForm(was, close) {
   const [q, description] = [h("textarea", { name: "q", rows: 3, ...verbatim }, was.q), h("textarea", { name: "description" }, was.description ?? "")];
   const fields = [h("label", {}, "Definition: titles of segments, combined with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
-  return writeForm({ fields, name: () => was.name, content: () => ({ q: q.value, description: description.value }), was, done: close, cancel: close });
+  const content = () => ({ q: q.value, description: description.value });
+  return writeForm({ fields, name: () => was.name, content, doubt: (goOn) => askAboutPrecedence(q, goOn), was, done: close, cancel: close });
+}
+
+/**
+ * askAboutPrecedence returns a question if the expression in a field mixes AND and OR without parentheses.
+ * @type {(field: HTMLTextAreaElement, goOn: () => void) => HTMLElement | undefined}
+ */
+function askAboutPrecedence(field, goOn) {
+  const reading = withPrecedence(field.value);
+  if (reading === field.value) return undefined;
+  function accept() {
+    field.value = reading;
+    goOn();
+  }
+  const question = h("div", { class: "notice warn" },
+    h("p", {}, "Not saved. AND is applied before OR, so this definition means:"),
+    h("p", { class: "definition" }, h("code", {}, reading)),
+    h("p", {}, "A condition inside parentheses, such as AND NOT, does not apply to the users on the other side of OR. If you meant something else, add your own parentheses."),
+    h("p", {}, h("button", { type: "button", name: "confirm", onclick: accept }, "Save it with these parentheses")));
+  field.addEventListener("input", () => question.remove(), { once: true });
+  return question;
 }
 
 /** @type {(was: Version, close: () => void) => HTMLElement} */

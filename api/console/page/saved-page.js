@@ -3,6 +3,7 @@ import { copyable, folded, followCommand } from "./commands.js";
 import { h, instant, named, show, warned } from "./dom.js";
 import { parsed, stateOf } from "./expression.js";
 import { figure } from "./figures.js";
+import { gate } from "./gate.js";
 import { memberList } from "./members.js";
 import { day, panel } from "./panel.js";
 import { changeForm, deleteForm } from "./saved-forms.js";
@@ -26,8 +27,9 @@ export function savedView(name, state, changed) {
   const unknown = h("div", { id: "without-members", role: "status" });
   const past = panel("history", state, changed);
   past.element.querySelector(".plot")?.append(h("small", {}, "A vertical line marks a change of the audience’s definition. A gap in the line means that no count was recorded."));
-  const members = memberList(pathOf(name), name);
-  const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, members.element, following(name)));
+  const members = memberList("audience", name, checkDefinition);
+  const gated = gate(members.element);
+  const details = h("div", { hidden: "" }, figures, unknown, h("div", { class: "columns" }, past.element, gated.element, following(name)));
 
   /** @type {(label: string, form: typeof changeForm) => HTMLElement} */
   function opener(label, form) {
@@ -35,16 +37,50 @@ export function savedView(name, state, changed) {
     function open() {
       if (!shown) return;
       editor.replaceChildren(form(shown, close));
-      actions.hidden = true;
+      settle();
       /** @type {HTMLElement} */ (editor.querySelector("textarea, [name=cancel]")).focus();
     }
     function close() {
       editor.replaceChildren();
-      actions.hidden = !shown;
+      settle();
       button.focus();
       changed(state);
     }
     return button;
+  }
+
+  // settle lets members be listed only while the definition is the only expression on the screen.
+  function settle() {
+    const isEditing = editor.hasChildNodes();
+    [details.hidden, actions.hidden] = [!shown, !shown || isEditing];
+    gated.shutFor(isEditing ? "To list the members, first finish or cancel the form above." : "");
+    members.about(shown && !isEditing ? shown.q : "");
+  }
+
+  /** @param {import("./saved.js").Version | undefined} version */
+  function drawDefinition(version) {
+    if (version?.q !== shown?.q) {
+      show(figures, figure("Users", "…"));
+      show(unknown);
+    }
+    shown = version;
+    settle();
+    if (!shown) return show(definition, h("p", { class: "notice warn" }, "No saved audience is named ", named(name), ". ", h("a", { href: "#audiences" }, "See all")));
+    show(definition, described(shown), h("small", {}, "Last changed on " + instant(shown.updatedAt)));
+    const built = parsed(shown.q);
+    inBuilder.hidden = !built;
+    if (built) inBuilder.href = `#audience?${stateOf(built)}&name=${encodeURIComponent(name)}`;
+  }
+
+  /**
+   * checkDefinition shows the newest definition. If that is another, the list is cancelled: the old one may lack an exclusion.
+   * @param {AbortSignal} signal
+   */
+  async function checkDefinition(signal) {
+    const newest = await versionOf(name, "?consistency=linearizable", signal);
+    if (newest?.q === shown?.q) return;
+    drawDefinition(newest);
+    changed(state);
   }
 
   /** @param {AbortSignal} signal */
@@ -67,19 +103,8 @@ export function savedView(name, state, changed) {
     content: [definition, actions, editor, details],
     refreshMs: 10_000,
     async refresh(signal) {
-      const version = await versionOf(name, "", signal);
-      if (version?.q !== shown?.q) {
-        show(figures, figure("Users", "…"));
-        show(unknown);
-      }
-      shown = version;
-      [details.hidden, actions.hidden] = [!shown, !shown || editor.hasChildNodes()];
-      if (!shown) return show(definition, h("p", { class: "notice warn" }, "No saved audience is named ", named(name), ". ", h("a", { href: "#audiences" }, "See all")));
-      show(definition, described(shown), h("small", {}, "Last changed on " + instant(shown.updatedAt)));
-      const built = parsed(shown.q);
-      inBuilder.hidden = !built;
-      if (built) inBuilder.href = `#audience?${stateOf(built)}&name=${encodeURIComponent(name)}`;
-      members.about(shown.q);
+      drawDefinition(await versionOf(name, "", signal));
+      if (!shown) return;
       // Both end before the next refresh, or a failing history would pile up counts.
       for (const result of await Promise.allSettled([drawCount(signal), drawHistory(signal)])) if (result.status === "rejected") throw result.reason;
     },

@@ -1,6 +1,7 @@
 // What the views of saved audiences share.
 import { Failure, get, hasStatus, send } from "./api.js";
 import { counted, h, named } from "./dom.js";
+import { withPrecedence } from "./expression.js";
 import { isName } from "./names.js";
 
 /** @typedef {{name: string, q: string, description?: string, updatedAt: number}} Definition */
@@ -55,5 +56,11 @@ export const someTitles = (titles, most) =>
   [...titles.slice(0, most).flatMap((title, i) => [i ? ", " : "", named(title)]), titles.length > most ? ` and ${titles.length - most} more` : ""];
 
 /** @param {Definition} definition */
-export const described = ({ q, description }) =>
-  [h("p", { class: "definition" }, h("code", {}, q)), ...(description ? [h("p", { class: "definition faint" }, description)] : [])];
+export function described({ q, description }) {
+  const reading = withPrecedence(q);
+  return [
+    h("p", { class: "definition" }, h("code", {}, q)),
+    ...(reading === q ? [] : [h("p", { class: "definition" }, "AND is applied before OR, so this means: ", reading)]),
+    ...(description ? [h("p", { class: "definition faint" }, description)] : []),
+  ];
+}

@@ -42,15 +42,14 @@ export function matcher(typed) {
 }
 
 /**
- * spellsOut reports whether a title may stand for a typed text without the user's choice: the title contains the text as
- * typed, or each of its words as a whole word. Parts of words are not enough, since "gender:female" has those of "gender:male".
+ * spellsOut reports whether a title may stand for a typed text without the user's choice: each typed word is a whole word
+ * of the title. A part of a word is not enough, since "unsubscribed" contains "subscribed".
  * @type {(title: string, typed: string) => boolean}
  */
 export function spellsOut(title, typed) {
-  const text = folded(typed.trim());
-  if (folded(title).includes(text)) return true;
+  const typedWords = wordsOf(folded(typed));
   const titleWords = wordsOf(folded(title));
-  return wordsOf(text).every((word) => titleWords.includes(word));
+  return typedWords.length > 0 && typedWords.every((word) => titleWords.includes(word));
 }
 
 /**

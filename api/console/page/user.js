@@ -1,5 +1,5 @@
-import { get, live } from "./api.js";
-import { counted, failed, h, instant, named, question, segmentLink, table } from "./dom.js";
+import { get } from "./api.js";
+import { counted, failed, h, instant, named, question, segmentLink, table, warned } from "./dom.js";
 import { isName } from "./names.js";
 import { pathOf } from "./saved.js";
 
@@ -12,7 +12,7 @@ const never = 253402300799;
 export const userView = () => ({ title: "Look up a user", content: [h("div", { class: "narrow" }, userQuestion())] });
 
 /** @type {(IDs: string[]) => Promise<User[]>} */
-const lookUp = async (IDs) => (await get("users/lookup" + live, { question: { IDs } })).users;
+const lookUp = async (IDs) => (await get("users/lookup", { question: { IDs } })).users;
 
 /**
  * userQuestion lists a user's segments, and says whether title is among them. Without a title, it adds the saved
@@ -49,8 +49,9 @@ async function describe({ ID, segments, suppressedUntil }, title, lead = "") {
 
 /** @param {string} ID */
 async function audiencesOf(ID) {
-  /** @type {{audiences: string[]}} */
-  const { audiences } = await get("users/lookup/audiences" + live, { question: { ID } });
+  /** @type {{audiences: string[], warning?: string}} */
+  const { audiences, warning } = await get("users/lookup/audiences", { question: { ID } });
   const rows = audiences.map((name) => [h("a", { class: "name", href: "#" + pathOf(name) }, name)]);
-  return [rows.length ? table("The user's saved audiences", ["Saved audience"], rows) : h("small", {}, "This user is in no saved audience.")];
+  if (rows.length > 0) return [table("The user's saved audiences", ["Saved audience"], rows), ...warned(warning)];
+  return warning ? warned(warning) : [h("small", {}, "This user is in no saved audience.")];
 }

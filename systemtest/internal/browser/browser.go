@@ -1,6 +1,6 @@
 //go:build linux
 
-// Package browser drives the console in a real Chromium, by keyboard. A test is skipped where Chromium is
+// Package browser drives the console in a real Chromium, mostly by keyboard. A test is skipped where Chromium is
 // missing, unless CI is set.
 package browser
 
@@ -92,7 +92,7 @@ func (b Tab) Sees(words string) {
 	b.Until(fmt.Sprintf("document.body.innerText.includes(%q)", words))
 }
 
-// Press types into an element; "\r" is Enter. The tests use no mouse.
+// Press types into an element; "\r" is Enter.
 func (b Tab) Press(selector, keys string) {
 	b.T.Helper()
 	b.Until(fmt.Sprintf("(e => (e?.focus(), e?.select?.(), e === document.activeElement))(document.querySelector(%q))", selector))
@@ -116,6 +116,22 @@ func (b Tab) TabTo(selector, keys string) {
 		}
 	}
 	b.T.Fatalf("the Tab key does not reach %s", selector)
+}
+
+// Click clicks the mouse where an element is drawn, whether or not the element takes input.
+func (b Tab) Click(selector string) {
+	b.T.Helper()
+	b.Until(fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
+	centre := b.Value(fmt.Sprintf(`(e => {
+		e.scrollIntoView({block: "center"});
+		const box = e.getBoundingClientRect();
+		return (box.left + box.width / 2) + " " + (box.top + box.height / 2);
+	})(document.querySelector(%q))`, selector))
+	var x, y float64
+	if _, err := fmt.Sscan(centre, &x, &y); err != nil {
+		b.T.Fatal(err)
+	}
+	b.Do(chromedp.MouseClickXY(x, y))
 }
 
 // Value returns what an expression of JavaScript gives, as a string.
