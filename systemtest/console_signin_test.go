@@ -19,8 +19,8 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// storedTokens is an expression for the numbers of entries in sessionStorage and in localStorage.
-const storedTokens = `[sessionStorage.length, localStorage.length].join()`
+// storedTokens is an expression for the numbers of tokens in sessionStorage and in localStorage.
+const storedTokens = `[sessionStorage, localStorage].map(s => Object.keys(s).filter(key => key.startsWith("headcount-token")).length).join()`
 
 func TestConsoleStaysSignedInOnlyIfAsked(t *testing.T) {
 	harness.ParallelHeavy(t)

@@ -30,7 +30,7 @@ func underPrefix(n *harness.Node) http.Handler {
 // openConsole opens the console through a handler of [underPrefix].
 func openConsole(t *testing.T, handler http.Handler) browser.Tab {
 	b := browser.Open(t, serveSite(t, handler)+"/tools/console")
-	b.Until(`document.querySelector("h1")`) // a view that is opened before the first one would be opened twice
+	b.Until(`document.querySelector("h1") && !document.title.startsWith("Loading")`) // a view that is opened before the first one would be opened twice
 	return b
 }
 

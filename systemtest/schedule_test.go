@@ -108,5 +108,6 @@ var gateTests = harness.Suite{
 	TestACheckDoesNotPassAStuckOrRefusedErasure,
 	TestConsoleList,
 	TestConsoleUsesWhatItShows,
+	TestConsoleShowsNothingWithoutItsToken,
 	TestDevLogsNoWarning,
 }

@@ -1,15 +1,14 @@
 import { token } from "./token.js";
 
-/** @type {string[] | undefined} The token's, or undefined if the node has not told them. */
-let roles;
+/** @type {string[]} The token's. No view that asks for them opens before the node has told them. */
+let roles = [];
 
 /** @type {string | undefined} */
 let tokenName;
 
 /** @param {AbortSignal} signal */
 export async function learnRoles(signal) {
-  const told = await get("token", { signal }).catch(() => undefined);
-  if (!signal.aborted) [roles, tokenName] = [told?.roles, told?.name];
+  ({ roles, name: tokenName } = await get("token", { signal }));
 }
 
 // proxyAddsToken reports whether the node sees a token although the page sends none, as behind a login proxy.
@@ -18,8 +17,8 @@ export const proxyAddsToken = () => !token.get() && !!tokenName;
 // usesToken reports whether requests reach the node with a token, the user's or a proxy's.
 export const usesToken = () => !!token.get() || proxyAddsToken();
 
-/** @param {string[]} anyOf may reports whether the token has one of these roles. In doubt it has, and the node decides. */
-export const may = (...anyOf) => roles?.some((role) => anyOf.includes(role)) ?? true;
+/** @param {string[]} anyOf may reports whether the token has one of these roles. */
+export const may = (...anyOf) => roles.some((role) => anyOf.includes(role));
 
 // mayCurate reports whether the token may change saved audiences and watches.
 export const mayCurate = () => may("write", "curate");

@@ -1,6 +1,6 @@
 // The URL's fragment names a view and holds its state, as in #segments/sports or #audience?all=sports. A link to
 // the page therefore shows the same to somebody else, and nothing of it is sent to a server.
-import { get, learnRoles, usesToken } from "./api.js";
+import { get, hasStatus, learnRoles, may, usesToken } from "./api.js";
 import { audienceView } from "./audience.js";
 import { clusterView } from "./cluster.js";
 import { failed, h, sentence, show } from "./dom.js";
@@ -39,6 +39,8 @@ let current;
 let refreshedAt = "";
 let refreshing = new AbortController();
 let session = new AbortController(); // lasts as long as the token
+let sessionToken = ""; // the token for which the screen was drawn
+let rolesKnown = false;
 
 /** @param {View} view */
 function open(view) {
@@ -75,17 +77,23 @@ function route() {
   const state = new URLSearchParams(query);
   /** @type {Changed} */
   function changed(state) {
+    if (current !== view) return; // a late reply, after the user has left
     history.replaceState(null, "", state.size ? `${place}?${state}` : place);
-    if (current) keepFresh(current);
+    keepFresh(view);
   }
   for (const a of links) a.ariaCurrent = a.hash === "#" + name ? "page" : null;
   part("#health").hidden = name === "cluster";
-  if (name === "cluster") open(clusterView());
-  else if (name === "user") open(userView());
-  else if (name === "audience") open(audienceView(state, changed));
-  else if (name === "audiences") open(title ? savedView(decoded(title), state, changed) : savedListView(state, changed));
-  else if (title) open(segmentView(decoded(title), state, changed));
-  else open(segmentsView(state, changed));
+  const view = viewOf(name, title, state, changed);
+  open(view);
+}
+
+/** @type {(name: string, title: string, state: URLSearchParams, changed: Changed) => View} */
+function viewOf(name, title, state, changed) {
+  if (name === "cluster") return clusterView();
+  if (name === "user") return userView();
+  if (name === "audience") return audienceView(state, changed);
+  if (name === "audiences") return title ? savedView(decoded(title), state, changed) : savedListView(state, changed);
+  return title ? segmentView(decoded(title), state, changed) : segmentsView(state, changed);
 }
 
 /** @param {string} text percent-encoded, unless somebody typed it */
@@ -97,42 +105,64 @@ function decoded(text) {
   }
 }
 
-function askForToken() {
+/**
+ * endSession replaces all that was drawn for a token, without waiting for the network.
+ * @param {View} view
+ */
+function endSession(view) {
   session.abort();
+  [sessionToken, rolesKnown] = [token.get(), false];
   for (const a of links) a.hidden = true;
-  signOut.hidden = !token.get(); // another tab's remembered token may be left
-  open(signInView(start));
+  signOut.hidden = !sessionToken; // after a refusal, another tab's remembered token may be left
+  open(view);
 }
 
+const askForToken = () => endSession(signInView(start));
+
 /**
- * start finds out what the token may see. Only a token that cannot read waits for the cluster's status, which is slow
- * while a node is down.
+ * start offers nothing until the node has told the token's roles, and keeps asking for them.
  * @param {boolean} [stay] whether to remember the token for other tabs, unless the node refuses it
  */
-async function start(stay = false) {
-  session.abort();
-  refreshing.abort(); // a late 401 for the previous token must not end this session
+function start(stay = false) {
+  endSession({
+    title: "Loading…",
+    content: [],
+    async refresh(signal) {
+      await learnRoles(signal);
+      if (stay && token.get()) token.remember();
+      await beginSession();
+    },
+  });
+}
+
+// beginSession offers what the roles allow. Only a token that cannot read waits for the cluster's status, which is slow
+// while a node is down.
+async function beginSession() {
   const { signal } = (session = new AbortController());
-  const status = (/** @type {string} */ path) => get(path, { signal }).then(() => 200, (e) => e.status);
-  const [reading] = await Promise.all([status("segments/count?limit=1"), learnRoles(signal)]);
+  const [mayRead, mayMonitor] = [may("read"), may("monitor", "operate")];
+  rolesKnown = true;
+  for (const a of links) a.hidden = a.hash === "#cluster" ? usesToken() : !mayRead;
+  if (mayRead) route();
+  // A load balancer may block the status, whatever the roles are.
+  const seesCluster = mayMonitor && await get("cluster", { signal }).then(() => true, (error) => !hasStatus(error, 403));
   if (signal.aborted) return;
-  signOut.hidden = !token.get();
-  if (reading === 401) return askForToken();
-  if (stay && token.get()) token.remember();
-  const refused = (/** @type {number} */ status) => status === 403 && usesToken();
-  for (const a of links) a.hidden = a.hash === "#cluster" ? usesToken() : refused(reading);
-  if (!refused(reading)) route();
-  const monitoring = await status("cluster");
-  if (signal.aborted) return;
-  part('[href="#cluster"]').hidden = refused(monitoring);
-  if (refused(reading)) route();
-  if (monitoring !== 403) watchHealth(part("#health"), signal);
+  part('[href="#cluster"]').hidden = !seesCluster && usesToken();
+  if (!mayRead) route();
+  if (seesCluster) watchHealth(part("#health"), signal);
+}
+
+// followToken catches up with what other tabs have done to the token.
+function followToken() {
+  if (token.get() === sessionToken) return;
+  if (token.get()) start();
+  else askForToken();
 }
 
 signOut.onclick = () => {
   token.signOut();
-  start();
+  askForToken();
 };
-token.onChangeElsewhere(start);
-addEventListener("hashchange", () => session.signal.aborted || route());
+addEventListener("storage", followToken);
+addEventListener("pageshow", followToken); // the back button can bring a page back as it was left
+addEventListener("hashchange", () => rolesKnown && route());
 start();

@@ -15,12 +15,10 @@ const roles = {
 export function signInView(signedIn) {
   const field = h("input", { id: "token", type: "password", pattern: "[ -~]+", required: "", autocomplete: "off", spellcheck: "false" });
   const stay = h("input", { name: "stay", type: "checkbox" }); // without an id, for the reason in saved-forms.js
-  const progress = h("p", { class: "faint", role: "status" });
 
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    progress.textContent = "Signing in…";
     token.set(field.value.trim());
     signedIn(stay.checked);
   }
@@ -35,7 +33,6 @@ export function signInView(signedIn) {
         h("label", { class: "checkbox" }, stay, h("span", {}, "Keep me signed in on this browser",
           h("small", {}, "New tabs and links then open at once, until you sign out. Do not choose this on a shared computer."))),
         h("button", {}, "Sign in")),
-      progress,
       h("details", {}, h("summary", {}, "Which roles does my token need?"),
         h("ul", {}, Object.entries(roles).map(([role, allows]) => h("li", {}, h("code", {}, role), ": ", allows)))),
     ],

@@ -2,24 +2,36 @@
 // localStorage instead, which all tabs share. No tab keeps a copy of that one, so removing it signs all of them out.
 const key = "headcount-token " + location.pathname;
 
-// signOuts also reaches the tabs that have a token of their own.
-const signOuts = new BroadcastChannel(key);
+// A tab can miss the news of a sign-out, because it shows another site or is closed and restored. So localStorage has the
+// time of the last sign-out, a tab notes that time beside its own token, and the token counts only while the two agree.
+const signOutKey = "headcount-signed-out " + location.pathname;
+
+const lastSignOut = () => localStorage.getItem(signOutKey) ?? "";
+
+function forgetOwn() {
+  sessionStorage.removeItem(key);
+  sessionStorage.removeItem(signOutKey);
+}
 
 let refused = false;
 
 export const token = {
-  get: () => sessionStorage.getItem(key) ?? localStorage.getItem(key) ?? "",
+  get() {
+    if ((sessionStorage.getItem(signOutKey) ?? "") !== lastSignOut()) forgetOwn();
+    return sessionStorage.getItem(key) ?? localStorage.getItem(key) ?? "";
+  },
 
   /** @param {string} value is kept for this tab */
   set(value) {
     refused = false;
     sessionStorage.setItem(key, value);
+    sessionStorage.setItem(signOutKey, lastSignOut());
   },
 
   /** remember hands this tab's token to all tabs, present and future. */
   remember() {
     localStorage.setItem(key, token.get());
-    sessionStorage.removeItem(key);
+    forgetOwn();
   },
 
   /** @param {string} value is forgotten, unless another token has replaced it meanwhile */
@@ -34,21 +46,8 @@ export const token = {
   /** signOut forgets the tokens of all tabs. */
   signOut() {
     refused = false;
-    sessionStorage.removeItem(key);
+    forgetOwn();
     localStorage.removeItem(key);
-    signOuts.postMessage("signed out");
-  },
-
-  /** @param {() => void} changed is called when another tab has changed the token that this tab uses */
-  onChangeElsewhere(changed) {
-    addEventListener("storage", (event) => {
-      const isShared = event.storageArea === localStorage && (event.key === key || event.key === null);
-      if (isShared && sessionStorage.getItem(key) === null) changed();
-    });
-    signOuts.onmessage = () => {
-      if (sessionStorage.getItem(key) === null) return;
-      sessionStorage.removeItem(key);
-      changed();
-    };
+    localStorage.setItem(signOutKey, `${Date.now()}`);
   },
 };
