@@ -182,7 +182,7 @@ func TestConsoleAudience(t *testing.T) {
 
 	// An expression that does not fit into a URL.
 	for i := range 30 {
-		b.audience["none"] = append(b.audience["none"], fmt.Sprint(strings.Repeat("é'", 40), i))
+		b.audience["any"] = append(b.audience["any"], fmt.Sprint(strings.Repeat("é'", 40), i))
 	}
 	b.Follow("#audience?" + url.Values(b.audience).Encode())
 	b.days = 7
