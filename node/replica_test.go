@@ -29,7 +29,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 	confirm := func(term uint64) error {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		return leader.ConfirmTerm(ctx, term)
+		return leader.ConfirmTerm(ctx, term, replica.Witness{})
 	}
 	wantRefused := func(err error, words string) {
 		t.Helper()
@@ -37,7 +37,7 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 			t.Errorf("%v, want an error that says %q", err, words)
 		}
 	}
-	if err := leader.ConfirmTerm(t.Context(), term); err != nil {
+	if err := leader.ConfirmTerm(t.Context(), term, replica.Witness{}); err != nil {
 		t.Error(err)
 	}
 	wantRefused(confirm(term-1), "no majority of 3 voters agrees")
@@ -49,13 +49,16 @@ func TestOnlyAMajorityConfirmsATerm(t *testing.T) {
 		}
 	}
 	c.stop(others[0])
-	if err := leader.ConfirmTerm(t.Context(), term); err != nil {
+	if err := leader.ConfirmTerm(t.Context(), term, replica.Witness{}); err != nil {
 		t.Errorf("with two of three: %v", err)
 	}
 	follower := c.nodes[others[1]]
 	sendHeartbeat(t, follower, term+1)
 	eventually(t, "the follower knows of the later term", func() bool { return follower.shards.Core().Shards[0].Replica.Load().Group.Term() > term }, func() any { return nil })
 	wantRefused(confirm(term), "no majority")
+	for _, asker := range []replica.Witness{{Node: others[1], Term: term + 1}, {Node: "no voter", Term: term}, {Node: leader.Self, Term: term}} {
+		wantRefused(leader.ConfirmTerm(t.Context(), term, asker), "no majority")
+	}
 }
 
 // sendHeartbeat tells a node's replica of shard 0 of a later term, as a new leader would.

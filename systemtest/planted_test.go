@@ -113,7 +113,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a leader that was deposed answers linearizable reads",
-		file: "node/internal/replica/readindex.go", old: "if err := r.ConfirmTerm(ctx, term); err != nil {", new: "if err := ctx.Err(); err != nil {",
+		file: "node/internal/replica/readindex.go", old: "if err := r.ConfirmTerm(ctx, term, asker); err != nil {", new: "if err := ctx.Err(); err != nil {",
 		test: "./systemtest -run TestALeaderAlone",
 	},
 	{

@@ -3,11 +3,14 @@ package shards
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"headcount/internal/wait"
+	"headcount/internal/wire"
 	"headcount/node/internal/peers"
+	"headcount/node/internal/replica"
 )
 
 // retryPause is after how long a request that somebody waits for is tried again.
@@ -99,6 +102,59 @@ func (s *Shard) askReadIndex(ctx context.Context) (uint64, error) {
 	case r != nil && leader == r.Self:
 		return r.ReadIndex(ctx)
 	default:
-		return s.set.Peers.AskNumber(ctx, leader, peers.KindReadIndex, s.Number)
+		return s.askLeader(ctx, leader, r)
 	}
+}
+
+// askLeader asks another node for the read index, and has this node's replica catch up with it. own may be nil.
+//
+//	request   the shard; with a replica, its term and this node's ID
+//	reply     the index, and the leader's term
+func (s *Shard) askLeader(ctx context.Context, leader string, own *replica.Replica) (uint64, error) {
+	request := wire.Append(nil, uint64(s.Number))
+	if own != nil {
+		request = wire.AppendText(wire.Append(request, own.Group.Term()), own.Self)
+	}
+	reply, err := s.set.Peers.Call(ctx, leader, peers.KindReadIndex, request)
+	if err != nil {
+		return 0, fmt.Errorf("node %s: %w", leader, err)
+	}
+	f := wire.Reader{Rest: reply}
+	index := f.Number()
+	if f.Damaged {
+		return 0, fmt.Errorf("node %s sent a malformed answer", leader)
+	}
+	if term := f.Number(); own != nil && term != 0 {
+		own.CatchUp(ctx, leader, term, index)
+	}
+	return index, nil
+}
+
+// answerReadIndex answers [Shard.askLeader].
+func (set *Set) answerReadIndex(ctx context.Context, request []byte) ([]byte, error) {
+	f := wire.Reader{Rest: request}
+	r, err := set.replicaIn(&f)
+	if err != nil {
+		return nil, err
+	}
+	index, term, err := r.ReadIndexFor(ctx, replica.Witness{Term: f.Number(), Node: f.Text()})
+	return wire.Append(nil, index, term), err
+}
+
+// answerTerm answers with the latest term of a shard that this node knows of.
+func (set *Set) answerTerm(_ context.Context, request []byte) ([]byte, error) {
+	r, err := set.replicaIn(&wire.Reader{Rest: request})
+	if err != nil {
+		return nil, err
+	}
+	return wire.Append(nil, r.Group.Term()), nil
+}
+
+// replicaIn reads a shard's number, and returns this node's replica.
+func (set *Set) replicaIn(request *wire.Reader) (*replica.Replica, error) {
+	shard := request.Number()
+	if request.Damaged {
+		return nil, errors.New("a request without a shard's number")
+	}
+	return set.Replica(uint32(shard))
 }

@@ -3,7 +3,6 @@ package shards
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 
@@ -11,16 +10,13 @@ import (
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/write"
-	"headcount/transport"
 )
 
 // handleRequests registers what this node answers on the peer port.
 func (set *Set) handleRequests() {
 	set.Peers.Handle(peers.KindForward, set.answerForward)
-	set.Peers.Handle(peers.KindReadIndex, set.answerNumber((*replica.Replica).ReadIndex))
-	set.Peers.Handle(peers.KindTerm, set.answerNumber(func(r *replica.Replica, _ context.Context) (uint64, error) {
-		return r.Group.Term(), nil
-	}))
+	set.Peers.Handle(peers.KindReadIndex, set.answerReadIndex)
+	set.Peers.Handle(peers.KindTerm, set.answerTerm)
 	set.Peers.Handle(peers.KindMirror, func(ctx context.Context, payload []byte) ([]byte, error) {
 		return mirror.Answer(ctx, payload, set.ServingReplica)
 	})
@@ -33,27 +29,6 @@ func (set *Set) answerForward(ctx context.Context, payload []byte) ([]byte, erro
 	ctx, cancel := context.WithTimeout(ctx, set.WriteTimeout)
 	defer cancel()
 	return write.Answer(ctx, payload, set.Replica)
-}
-
-// answerNumber returns a handler of requests about a shard that are answered with a number.
-func (set *Set) answerNumber(of func(*replica.Replica, context.Context) (uint64, error)) transport.Handler {
-	return func(ctx context.Context, payload []byte) ([]byte, error) {
-		shard, size := binary.Uvarint(payload)
-		if size <= 0 {
-			return nil, errors.New("a request without a shard's number")
-		}
-		r, err := set.Replica(uint32(shard))
-		if err != nil {
-			return nil, err
-		}
-		ctx, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
-		defer cancel()
-		number, err := of(r, ctx)
-		if err != nil {
-			return nil, err
-		}
-		return binary.AppendUvarint(nil, number), nil
-	}
 }
 
 func (set *Set) shard(number uint32) (*Shard, error) {

@@ -27,6 +27,7 @@
 //	the commit index may exceed what the follower has          transport.go
 //	a heartbeat changes the term outside the main loop         heartbeat.go
 //	an idle leader repeats its commit index for ever           quiescence.go
+//	a follower hears of a commit only after a timeout          commit.go
 //	an append that overlaps the snapshot is rejected           log_boundary.go
 //	the log's old end is remembered after a snapshot           log_boundary.go
 //	the log's old entries are kept after a snapshot            log_boundary.go

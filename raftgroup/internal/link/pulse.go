@@ -141,5 +141,9 @@ func cutLeader(request []byte) (leader raft.RPCHeader, rest []byte, ok bool) {
 		return leader, nil, false
 	}
 	id := request[1:][:request[0]]
-	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: id, Addr: id}, request[1+len(id):], true
+	return headerOf(id), request[1+len(id):], true
+}
+
+func headerOf(sender []byte) raft.RPCHeader {
+	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: sender, Addr: sender}
 }
