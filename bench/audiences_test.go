@@ -198,3 +198,12 @@ func TestAFillRepeatsWhatFailed(t *testing.T) {
 		t.Errorf("%d of %d memberships arrived: %+v", len(records), s.people.Memberships, f)
 	}
 }
+
+// The run itself fails if a default lookup misses a write.
+func TestConsistency(t *testing.T) {
+	found, printed := benchProgram(t, "consistency", "--memberships", "40000", "--beside", "50", "--samples", "20")
+	wantRows(t, found, map[string]int{"lookups": 2, "lookups beside 50 writes/s": 4})
+	if !strings.Contains(printed, "| default lookup on a follower after a write, p50, ms ") {
+		t.Errorf("no latency in:\n%s", printed)
+	}
+}

@@ -14,6 +14,7 @@
 //	go run ./bench audiences --population wide --against OLD
 //	go run ./bench audiences --only members --nodes 6 --set cluster.shards=6 --against OLD
 //	go run ./bench lookups --against OLD
+//	go run ./bench consistency
 //	go run ./bench clients --against OLD_CHECKOUT
 //	go run ./bench scale --clusters 3:1,12:4,12:16
 //	go run ./bench import
@@ -197,16 +198,17 @@ const (
 
 const usage = `usage: bench COMMAND [flags]
 
-  load       measures a cluster beside a handler that does nothing, or two builds by turns
-  check      writes to a cluster, and compares what it has with what it acknowledged
-  compare    measures Headcount beside Redis, PostgreSQL and etcd
-  failover   kills, pauses, stops and slows the leaders of a cluster of its own
-  audiences  fills a cluster with 100 million memberships, and measures memory, audiences and writes
-  lookups    measures lookups and erasures of users among few and many segments
-  clients    measures the processor time of the Python, Node.js and Go clients, beside those of Redis
-  scale      calculates what more nodes gain, from the processor time of the busiest
-  import     imports 10 million rows from CSV and from Parquet, and kills and resumes an import
-  grow       fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
+  load         measures a cluster beside a handler that does nothing, or two builds by turns
+  check        writes to a cluster, and compares what it has with what it acknowledged
+  compare      measures Headcount beside Redis, PostgreSQL and etcd
+  failover     kills, pauses, stops and slows the leaders of a cluster of its own
+  audiences    fills a cluster with 100 million memberships, and measures memory, audiences and writes
+  lookups      measures lookups and erasures of users among few and many segments
+  consistency  measures what linearizable lookups cost beside local ones
+  clients      measures the processor time of the Python, Node.js and Go clients, beside those of Redis
+  scale        calculates what more nodes gain, from the processor time of the busiest
+  import       imports 10 million rows from CSV and from Parquet, and kills and resumes an import
+  grow         fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
 
 "bench COMMAND --help" lists a command's flags.
 `
@@ -249,6 +251,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &audiencesCommand{}
 	case "lookups":
 		c = &lookupsCommand{}
+	case "consistency":
+		c = &consistencyCommand{}
 	case "clients":
 		c = &clientsCommand{}
 	case "scale":
