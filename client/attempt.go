@@ -60,7 +60,7 @@ type request struct {
 	ifAbsent    bool    // the write only creates
 
 	sendBy time.Time // of a [Writer]'s batch, which gets one round: no attempt sends it later
-	taken  time.Time // when the writer took the batch's oldest change
+	taken  time.Time // when the oldest change was taken, if it was held back since
 }
 
 func (r request) isBatch() bool { return !r.sendBy.IsZero() }
@@ -175,7 +175,7 @@ func (r request) message(ctx context.Context, base, token string) (*http.Request
 	if r.ifAbsent {
 		m.Header.Set("If-None-Match", "*")
 	}
-	if r.isBatch() {
+	if !r.taken.IsZero() {
 		m.Header.Set(headerTaken, strconv.FormatInt(r.taken.UnixMilli(), 10))
 		m.Header.Set(headerHeld, strconv.FormatInt(time.Since(r.taken).Milliseconds(), 10))
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"iter"
 	"slices"
+	"time"
 )
 
 // Bounds of the requests that PutAll makes of a stream.
@@ -55,11 +56,17 @@ func (c *Client) PutAll(ctx context.Context, memberships iter.Seq[Membership]) (
 // stream, unless they have an [Order] of their own. To keep that order, WriteAll may have to wait: see "Order" in the package
 // comment.
 func (c *Client) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
-	return c.writeAll(ctx, "", changes)
+	return c.writeAll(ctx, stream{}, changes)
 }
 
-func (c *Client) writeAll(ctx context.Context, upload string, changes iter.Seq[Change]) (BulkResult, error) {
-	s := stream{client: c, upload: upload, allRejections: c.options.AllRejections, bytesMax: bulkBytesMax}
+// WriteHeld is [Client.WriteAll] for changes that the caller has held back since a time. Like those of a [Writer], they undo no
+// erasure that has come since, for up to ten minutes.
+func (c *Client) WriteHeld(ctx context.Context, since time.Time, changes iter.Seq[Change]) (BulkResult, error) {
+	return c.writeAll(ctx, stream{taken: since}, changes)
+}
+
+func (c *Client) writeAll(ctx context.Context, s stream, changes iter.Seq[Change]) (BulkResult, error) {
+	s.client, s.allRejections, s.bytesMax = c, c.options.AllRejections, bulkBytesMax
 	var (
 		body, line []byte
 		records    int64 // in body

@@ -87,7 +87,7 @@ func (u *Upload) Renew(ctx context.Context, segments ...string) error {
 
 // WriteAll is [Client.WriteAll] within the upload. An upload that replaces segments accepts only additions without an [Order].
 func (u *Upload) WriteAll(ctx context.Context, changes iter.Seq[Change]) (BulkResult, error) {
-	r, err := u.client.writeAll(ctx, u.id, changes)
+	r, err := u.client.writeAll(ctx, stream{upload: u.id}, changes)
 	u.sent.Add(r.Created + r.Renewed + r.Unchanged + r.Expired + r.Deleted + r.Absent + r.Suppressed + r.Superseded)
 	return r, err
 }

@@ -36,11 +36,11 @@ func (m *importer) tryReplacing(ctx context.Context, title string) error {
 // fillDraft writes the records that read gives. It begins no request after ctx has ended.
 func (m *importer) fillDraft(ctx, requests context.Context, read reading) error {
 	w := window{
-		post: func(entries []entry) (client.BulkResult, error) {
+		post: func(entries []entry, read time.Time) (client.BulkResult, error) {
 			if err := ctx.Err(); err != nil {
 				return client.BulkResult{}, err
 			}
-			return m.post(requests, entries)
+			return m.post(requests, entries, read)
 		},
 		settle: func(b *batch) error {
 			if err := m.count(b); err != nil || m.refused == 0 {

@@ -143,8 +143,8 @@ func (m *importer) add(ctx context.Context) error {
 	began := time.Now()
 	reading, stop := context.WithCancel(ctx)
 	defer stop()
-	m.window = window{settle: m.settle, post: func(entries []entry) (client.BulkResult, error) {
-		result, err := m.post(ctx, entries)
+	m.window = window{settle: m.settle, post: func(entries []entry, read time.Time) (client.BulkResult, error) {
+		result, err := m.post(ctx, entries, read)
 		if err != nil {
 			stop() // a pipe may give nothing for long
 		}

@@ -204,9 +204,9 @@ func (m *importer) tellLater(ctx context.Context) error {
 }
 
 // writeAll writes within the upload, if there is one. Several goroutines may call it.
-func (m *importer) writeAll(ctx context.Context, changes iter.Seq[client.Change]) (client.BulkResult, error) {
+func (m *importer) writeAll(ctx context.Context, read time.Time, changes iter.Seq[client.Change]) (client.BulkResult, error) {
 	if m.isStream() {
-		return m.headcount.WriteAll(ctx, changes)
+		return m.headcount.WriteHeld(ctx, read, changes)
 	}
 	if m.lease.upload != nil {
 		return m.lease.upload.WriteAll(ctx, changes)

@@ -10,7 +10,8 @@ import (
 )
 
 // An upload makes all records count as of the import's beginning, which is right for a list, even one that comes slowly through
-// a pipe. The records of a stream are news when they are read, so they are written without an upload.
+// a pipe. The records of a stream are news when they are read, so they are written without an upload, and count as
+// of then.
 
 const (
 	streamSendEvery = time.Second
@@ -55,7 +56,7 @@ func (m *importer) warnOfSuperseded(entries []entry) {
 	if entries[0].Order == "" && m.readsPipe() && !m.isStream() {
 		m.superseded.Do(func() {
 			m.say("warning: %s to %s: a record in this range was skipped as superseded, because its user was erased after the import began: "+
-				"if the input is a stream of new events, such as opt-outs, say --stream", entries[0].place, entries[len(entries)-1].place)
+				"if the input is a stream of new events, say --stream", entries[0].place, entries[len(entries)-1].place)
 		})
 	}
 }

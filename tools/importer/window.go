@@ -3,6 +3,7 @@ package importer
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"headcount/client"
 	"headcount/tools/source"
@@ -26,6 +27,7 @@ func entryOf(f *source.Found) entry {
 // batch is the records of one request.
 type batch struct {
 	entries       []entry
+	begun         time.Time // when the first entry was read
 	adds, removes bool
 	mark          source.Label // of the last entry
 	problems      int64        // records since the batch before that were refused without asking the cluster
@@ -45,7 +47,7 @@ func (b *batch) commutes(other *batch) bool {
 // ones that it does not commute with are acknowledged. They are settled in the order of the source and by the user's
 // goroutine, so everything up to the mark of a settled batch is acknowledged.
 type window struct {
-	post   func([]entry) (client.BulkResult, error)
+	post   func(entries []entry, begun time.Time) (client.BulkResult, error)
 	settle func(*batch) error
 
 	filling  batch
@@ -57,6 +59,9 @@ type window struct {
 // add takes a record, and waits while the window is full.
 func (w *window) add(f *source.Found) error {
 	b := &w.filling
+	if len(b.entries) == 0 {
+		b.begun = time.Now()
+	}
 	b.entries = append(b.entries, entryOf(f))
 	_, b.mark = source.Labels(f)
 	b.adds, b.removes = b.adds || !f.Remove, b.removes || f.Remove
@@ -78,7 +83,7 @@ func (w *window) send() {
 	w.underWay, w.filling, w.spare = append(w.underWay, &b), batch{entries: w.spare}, nil
 	go func() {
 		defer close(b.done)
-		b.result, b.err = w.post(b.entries)
+		b.result, b.err = w.post(b.entries, b.begun)
 	}()
 }
 

@@ -50,7 +50,7 @@ func TestAWindowEndsAsIfRecordsCameOneByOne(t *testing.T) {
 			all, want := randomRecords(random, 125_000, 40_000, func() client.UnixSeconds { return client.UnixSeconds(1 + random.IntN(1000)) })
 			var mu sync.Mutex
 			got, atOnce, mark := expiries{}, 0, 0
-			post := func(entries []entry) (_ client.BulkResult, err error) {
+			post := func(entries []entry, _ time.Time) (_ client.BulkResult, err error) {
 				mu.Lock()
 				atOnce++
 				mostAtOnce = max(mostAtOnce, atOnce)

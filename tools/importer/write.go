@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"headcount/client"
 	"headcount/internal/wait"
@@ -14,12 +15,12 @@ import (
 var errSegmentsFull = errors.New("there is no room for one more segment: raise cluster.segments_max, or empty a segment")
 
 // post writes entries. Its result has all rejections. Several goroutines may call it.
-func (m *importer) post(ctx context.Context, entries []entry) (client.BulkResult, error) {
+func (m *importer) post(ctx context.Context, entries []entry, read time.Time) (client.BulkResult, error) {
 	for !m.o.FullSpeed && m.pace.isAhead() && ctx.Err() == nil {
 		m.waits(errAhead, 0)
 		wait.Pause(ctx, askEvery/5)
 	}
-	result, err := m.writeAll(ctx, func(yield func(client.Change) bool) {
+	result, err := m.writeAll(ctx, read, func(yield func(client.Change) bool) {
 		for _, e := range entries {
 			e.Segment = cmp.Or(m.standIn, e.Segment)
 			if !yield(e.Change) {
