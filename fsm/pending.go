@@ -21,23 +21,26 @@ func (m *Machine) Pending(horizon int64, cursor uint64, titles []string, rowsMax
 	if !isWhole {
 		return nil, shape
 	}
+	var erasures int64
 	for i := range blocks {
 		for e := range entriesOf(blocks[i].read()) {
 			if e.index > cursor {
-				countWrites(e, byTitle)
+				erasures += countWrites(e, byTitle)
 			}
 		}
+	}
+	for _, each := range byTitle {
+		each.Removals += erasures
 	}
 	return pending, shape
 }
 
-func countWrites(e outboxEntry, byTitle map[string]*audience.Pending) {
+// countWrites adds the writes of an entry to their titles, except for the erasures, whose number it returns.
+func countWrites(e outboxEntry, byTitle map[string]*audience.Pending) (erasures int64) {
 	for r := range e.all() {
 		switch p := byTitle[string(r.Segment)]; {
 		case r.Op == OpErase || r.Op == OpSuppress:
-			for _, each := range byTitle {
-				each.Removals++
-			}
+			erasures++
 		case r.Op.IsWholeSegment():
 			for title, each := range byTitle {
 				each.Rewritten = each.Rewritten || title == string(r.Segment) || title == string(r.With)
@@ -48,4 +51,5 @@ func countWrites(e outboxEntry, byTitle map[string]*audience.Pending) {
 			p.Additions++
 		}
 	}
+	return erasures
 }
