@@ -25,6 +25,8 @@ func startOptOutSite(t *testing.T, nodes int) *site {
 	return s
 }
 
+func (s *site) protectNothing() { s.run("set", "write.protected_segments", "[]").Want(s.t, 0, "set") }
+
 // shell runs a line that may end with any status.
 func (s *site) shell(line string) string {
 	return paste(s.t, s.t.TempDir(), line+"; echo status $?", "HEADCOUNT_URL="+s.Nodes[0].Base)
@@ -40,8 +42,9 @@ func wantText(t *testing.T, text, pattern string) {
 func TestAnErasureSaysWhatItDid(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startOptOutSite(t, 3)
+	s.protectNothing()
 	wantText(t, s.shell(`printf 'ann\nbob\n' | headcount rm -`), `nobody was removed.*headcount erase.*import --remove.*status 2`)
-	wantText(t, s.shell(`headcount rm - </dev/null`), `erased.*status 0`)
+	wantText(t, s.shell(`headcount rm - --suppress none </dev/null`), `erased.*status 0`)
 	s.run("rm", "Ann", "--suppress", "none").Want(t, 0, `"Ann" had no membership`)
 
 	for _, n := range s.Nodes { // two of them forward
@@ -59,7 +62,7 @@ func TestAnErasureSaysWhatItDid(t *testing.T) {
 	if got := s.run("rm", "cy", "--suppress", "never"); got.Status != 0 || strings.Contains(got.Stderr, "warning") {
 		t.Errorf("with a suppression: %+v", got)
 	}
-	s.run("erase", harness.WriteInput(t, "leavers.csv", "id\nbob\n")).Want(t, 0, "run the command again with --suppress never")
+	s.run("erase", "--suppress", "90d", harness.WriteInput(t, "leavers.csv", "id\nbob\n")).Want(t, 0, "run the command again with --suppress never")
 
 	s.put("news", "30d", "di", "ed", "flo")
 	s.run("import", "--remove", "--segment", "news", harness.WriteInput(t, "left.csv", "id\ndi\nnobody\n")).Want(t, 0, "")
@@ -127,6 +130,7 @@ func TestSuppressionsAndTheirLiftsSurviveAResync(t *testing.T) {
 	suppress("shortened", "never")
 	restore := s.backUp()
 	suppress("ann", "never")
+	s.run("rm", "bob", "optout").Want(t, 0, "deleted")
 	suppress("bob", "90d")
 	lift("lifted")
 	s.put("buyers", "30d", "lifted")
@@ -213,6 +217,7 @@ func TestEmptyingAsksOnATerminal(t *testing.T) {
 	s := startOptOutSite(t, 1)
 	s.put("vip", "30d", "ann")
 	s.put("unused", "30d", "ann")
+	s.protectNothing()
 	typed := func(answer, command string) string {
 		return s.shell(fmt.Sprintf(`echo %s | %s -qec %q /dev/null`, answer, harness.Installed(t, "script"), command))
 	}

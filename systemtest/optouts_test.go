@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -23,6 +24,7 @@ import (
 func TestRenamingAnExclusionIsNamed(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{TickSchedule: "@every 2s"})
+	s.protectNothing()
 	s.put("optout", "never", "bob")
 	s.run("saved", "put", "reachable", "buyers AND NOT optout AND NOT never-used").Want(t, 0, "saved")
 	follow.Watch(t, s.Nodes[0], "optout")
@@ -34,24 +36,13 @@ func TestRenamingAnExclusionIsNamed(t *testing.T) {
 	s.run("members", "--saved", "reachable").Want(t, 1, "which has no members")
 }
 
-func TestASuppressionThatEndsWarnsOfOptOuts(t *testing.T) {
-	harness.ParallelLight(t)
-	s := startOptOutSite(t, 1)
-	s.put("optout", "never", "ann", "cy")
-	s.run("rm", "ann", "--suppress", "90d").Want(t, 0, "a suppression that never ends")
-	s.run("erase", "--suppress", "90d", harness.WriteInput(t, "leavers.csv", "id\nbob\n")).Want(t, 0, "--suppress never")
-	if said := s.run("rm", "cy", "--suppress", "never"); strings.Contains(said.Stderr, "warning") {
-		t.Error(said.Stderr)
-	}
-}
-
-// importPipe starts an import into optout, and returns its input and the path of its output.
+// importPipe starts an import into readers, and returns its input and the path of its output.
 func (s *site) importPipe(flags ...string) (input *os.File, log string) {
 	pipe, log := filepath.Join(s.t.TempDir(), "pipe"), filepath.Join(s.t.TempDir(), "log")
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		s.t.Fatal(err)
 	}
-	args := append([]string{"import", "--url", s.Nodes[0].Base, "--segment", "optout", "--expires-in", "never", pipe}, flags...)
+	args := append([]string{"import", "--url", s.Nodes[0].Base, "--segment", "readers", "--expires-in", "never", pipe}, flags...)
 	s.t.Cleanup(harness.StartProcess(s.t, "import", log, log, args...).Kill)
 	input, err := os.OpenFile(pipe, os.O_WRONLY, 0)
 	if err != nil {
@@ -61,7 +52,7 @@ func (s *site) importPipe(flags ...string) (input *os.File, log string) {
 	return input, log
 }
 
-func TestAStreamKeepsAnOptOutThatFollowsAnErasure(t *testing.T) {
+func TestAStreamKeepsOnlyWhatItReadsAfterAnErasure(t *testing.T) {
 	harness.ParallelLight(t)
 	s := &site{Cluster: harness.NewCluster(t, 1, harness.Settings{}), t: t}
 	s.StartAll()
@@ -71,7 +62,7 @@ func TestAStreamKeepsAnOptOutThatFollowsAnErasure(t *testing.T) {
 	others := strings.Repeat("somebody-else\n", 10_000)
 	fmt.Fprint(stream, "user_id\nfirst\n")
 	fmt.Fprint(list, "user_id\n"+others)
-	s.await(http.MethodGet, "/segments/optout/count", "", http.StatusOK, `"usersCount":2`)
+	s.await(http.MethodGet, "/segments/readers/count", "", http.StatusOK, `"usersCount":2`)
 	s.run("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
 
 	fmt.Fprint(list, "ann\n"+others)
@@ -81,8 +72,23 @@ func TestAStreamKeepsAnOptOutThatFollowsAnErasure(t *testing.T) {
 		}
 		return nil
 	})
-	fmt.Fprint(stream, "ann\n")
-	s.await(http.MethodGet, "/users/ann/segments/optout", "", http.StatusOK, `"member":true`)
+	harness.Eventually(t, time.Minute, "a record that the stream reads after the erasure", func() error {
+		fmt.Fprint(stream, "ann\n")
+		if said := s.run("get", "ann", "readers").Stdout; said != "never\n" {
+			return fmt.Errorf("the membership is %q", said)
+		}
+		return nil
+	})
+
+	erase := sync.OnceFunc(func() { s.run("rm", "bob", "--suppress", "none") })
+	proxy := s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Path == "/users" {
+			erase()
+		}
+		node.ServeHTTP(w, r)
+	})
+	harness.Command(t, "import", "--stream", "--url", proxy, "--segment", "readers", "--expires-in", "never", harness.WriteInput(t, "bob.csv", "id\nbob\n")).Want(t, 0, "")
+	s.run("get", "bob", "readers").Want(t, 0, "absent")
 }
 
 func TestASyncThatCannotAddTakesOutOptOuts(t *testing.T) {

@@ -22,6 +22,11 @@ var quickTests = harness.Suite{
 	TestReleasedMetricsKeepTheirShape,
 	TestCommandsAndTheClientReachEveryRoute,
 
+	// Lists.
+	TestAnEmptyExclusionHandsOutNobody,
+	TestAListThatMayLackMembersFails,
+	TestAnExportOfAllMembershipsIsChecked,
+
 	// Consistency.
 	TestReadYourWrites,
 	TestLinearizable,
@@ -80,6 +85,11 @@ var gateTests = harness.Suite{
 
 	// Nobody is handed out who was erased or has opted out.
 	TestDefaultsHandOutNobodyWhoLeft,
+	TestAnOptOutLastsByDefault,
+	TestAClusterKeepsItsProtectedSegmentsUnlessTheFileNamesSome,
+	TestAnErasureKeepsAnOptOut,
+	TestAWriterUndoesNoErasure,
+	TestALookupIsCurrentOrFails,
 	TestListsOfADamagedTable,
 	TestListsHonourWritesInQuarantine,
 	TestARestoredClusterListsOnlyWhomItCounts,

@@ -58,7 +58,7 @@ headcount saved put reachable 'buyers AND NOT optout'
 	follow(example{output: "1\n", code: `grep -c $(printf '%s\n' {ann,bob}@example.com | sha256sum | cut -c1-64) receipt.json` + "\n"})
 
 	const rows = `psql -At "$HEADCOUNT_POSTGRES_URL" -c "SELECT id, segment, expired_segment FROM users WHERE id <> 'ed' ORDER BY id"`
-	follow(example{output: "…\nemptied\ncreated\n", code: rows + " >before; headcount empty optout; headcount put ed optout\n"})
+	follow(example{output: "…\nemptied\ncreated\n", code: rows + " >before; headcount set write.protected_segments '[]'; headcount empty optout; headcount put ed optout\n"})
 	follow(recovery[1:]...)
 	follow(example{output: "3\n", code: rows + " | diff before -; headcount count optout\n"})
 }
