@@ -38,7 +38,7 @@ func Of(err error) (Failure, bool) {
 	case errors.As(err, &unknown):
 		return Failure{Kind: Unknown, Reason: unknown.Reason}, true
 	case errors.As(err, &behind):
-		return Failure{Kind: Stale, Code: behind.Code, Reason: behind.Reason}, true
+		return Failure{Kind: Stale, Code: behind.Code, Reason: behind.Reason, RetryAfter: behind.RetryAfter}, true
 	case errors.As(err, &invalid):
 		return Failure{Kind: BadRequest, Reason: invalid.Reason}, true
 	case errors.As(err, &refused):

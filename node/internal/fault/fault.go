@@ -32,8 +32,9 @@ func (e *Unknown) Error() string { return "outcome unknown: " + e.Reason }
 // Behind is the failure of a read that asked for more than this node could learn
 // in time.
 type Behind struct {
-	Reason string
-	Code   errcode.Code // see [NotApplied]
+	Reason     string
+	Code       errcode.Code  // see [NotApplied]
+	RetryAfter time.Duration // 0: soon
 }
 
 func (e *Behind) Error() string { return e.Reason }

@@ -42,15 +42,15 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	if err != nil {
 		return nil, err
 	}
-	if err := q.CheckExclusions(view.Sizes); err != nil {
-		return nil, err
-	}
 	if rd.Document.Newest().AwaitsResync() { // the cluster is the side that is wrong
 		view.Doubt, notice = memberlists.ErrResync, func(context.Context, []string) {}
 	}
 	if i := slices.IndexFunc(q.Expr.Titles, rd.Document.Newest().Copy.Incomplete.Has); i >= 0 {
 		return nil, &fault.Behind{Reason: fmt.Sprintf("nobody was listed: a recovery may have left segment %q half emptied or replaced: "+
 			"import it again with --replace, and see the finding segment-incomplete in headcount status", q.Expr.Titles[i])}
+	}
+	if err := q.CheckExclusions(view.Sizes); err != nil {
+		return nil, err
 	}
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
 	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ memberlists.View, err error) {
@@ -83,10 +83,18 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	return nil, &fault.Behind{Reason: "nobody was listed: " + pgurl.Discreet(err)}
 }
 
+// repairTime is the Retry-After of a list that only an operator can make whole. It is longer than clients wait, so that a sync
+// gives up its round, and takes out those who have opted out.
+const repairTime = 5 * time.Minute
+
 // incomplete refuses a list that a caller could accept.
 func incomplete(cause error) error {
-	return &fault.Behind{Code: errcode.ListIncomplete, Reason: "nobody was listed: " + cause.Error() +
+	refusal := &fault.Behind{Code: errcode.ListIncomplete, Reason: "nobody was listed: " + cause.Error() +
 		"; to accept that, give --allow-incomplete to the command, or allow_incomplete=true to the API"}
+	if !errors.Is(cause, memberlists.ErrBehind) {
+		refusal.RetryAfter = repairTime
+	}
+	return refusal
 }
 
 // viewOf returns what the cluster knows about some segments, and a version with all acknowledged writes.
@@ -169,7 +177,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 			missing = missing || n.Index > 0 && lacks(parent, index)
 		}
 		if missing {
-			return age, memberlists.Lacking("it lacks acknowledged writes of shard %d", n.Shard)
+			return age, memberlists.Lacking("it lacks writes of shard %d that this read must include", n.Shard)
 		}
 	}
 	return age, nil
