@@ -107,12 +107,12 @@ func TestRowSecurityCausesErrors(t *testing.T) {
 	a.start(1, 1)
 	a.execute(`ALTER TABLE users ENABLE ROW LEVEL SECURITY`)
 	a.awaitList(a.Nodes[0], 503, "row-level security")
-	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 1, "row-level security")
-	harness.Command(t, "export", "--dsn", a.dsn+"&row_security=on").Want(t, 0, "")
+	harness.Command(t, "export", "--dsn", a.dsn, "--no-wait").Want(t, 1, "row-level security")
+	harness.Command(t, "export", "--dsn", a.dsn+"&row_security=on", "--no-wait").Want(t, 0, "")
 	a.command("rm", "ann", "--suppress", "none").Want(t, 0, "")
 	a.awaitFailure("row-level security")
 	a.execute(`CREATE POLICY everything ON users USING (true)`)
-	harness.Command(t, "export", "--dsn", a.dsn).Want(t, 0, "")
+	harness.Command(t, "export", "--dsn", a.dsn, "--no-wait").Want(t, 0, "")
 	a.awaitNumber(`SELECT count(*) FROM users`, 0)
 
 	a.execute(`ALTER TABLE users DISABLE ROW LEVEL SECURITY;

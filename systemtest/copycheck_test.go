@@ -88,9 +88,10 @@ func TestChangedRowsAreFoundUnderWrites(t *testing.T) {
 	c.AwaitFindings(harness.CheckWithin, "the segments being named", func(list []finding.Finding) bool {
 		return strings.Contains(fmt.Sprint(list), `["news" "optout" "vip"]`)
 	})
-	s.await(http.MethodPost, "/audience/users", `{"q":"right AND NOT optout"}`, http.StatusOK, `{"users":[],"next":null,"differs":true}`)
+	s.await(http.MethodPost, "/audience/users?allow_incomplete=true", `{"q":"right AND NOT optout"}`, http.StatusOK, `{"users":[],"next":null,"differs":true}`)
 	s.await(http.MethodGet, "/segments/right/users", "", http.StatusOK, `"next":null}`)
-	s.run("members", "news").Want(t, 0, "this list may lack members")
+	s.run("members", "news").Want(t, 1, "the list may lack members")
+	s.run("members", "news", "--allow-incomplete").Want(t, 0, "this list may lack members")
 
 	s.run("rm", "stranger", "--suppress", "none").Want(t, 0, "")
 	s.put("vip", "never", "exchanged")

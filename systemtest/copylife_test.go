@@ -212,10 +212,10 @@ func TestALaggingListIsJudgedByItsOwnTime(t *testing.T) {
 	defer lockUsers(t, s.database)()
 	s.run("put", "u1", "optout").Want(t, 0, "renewed")
 	s.await(http.MethodGet, "/segments/sign/count", "", http.StatusOK, `"usersCount":0`)
-	if err := harness.WantReply(http.MethodPost, s.Nodes[0].Base+"/audience/users", `{"q":"vip AND NOT optout"}`, http.StatusOK, `[{"ID":"u2"}]`); err != nil {
+	if err := harness.WantReply(http.MethodPost, s.Nodes[0].Base+"/audience/users?consistency=local", `{"q":"vip AND NOT optout"}`, http.StatusOK, `[{"ID":"u2"}]`); err != nil {
 		t.Error(err)
 	}
-	s.await(http.MethodGet, "/segments/optout/users", "", http.StatusOK, `{"users":[{"ID":"u1"}],"next":null}`) // by a row that has expired
+	s.await(http.MethodGet, "/segments/optout/users?consistency=local", "", http.StatusOK, `{"users":[{"ID":"u1"}],"next":null}`) // by a row that has expired
 }
 
 func TestASetBackDatabaseListsNobodyUntilItIsRefilled(t *testing.T) {

@@ -145,7 +145,7 @@ var errRefused = errors.New("it is refused")
 // look fails the test at a wrong answer. It returns an error unless there was an answer to everything.
 func (l *life) look() error {
 	began := time.Now()
-	if listed, age := l.list(""); listed != nil {
+	if listed, age := l.list("?consistency=local"); listed != nil {
 		l.wantRecent(listed, began.Add(-age-2*time.Second))
 	}
 	var page feed.Page

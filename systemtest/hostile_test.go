@@ -109,7 +109,7 @@ func withHostileDefaults(t *testing.T, idleSession string, route func(testing.TB
 
 	// Reading, which a lock holds up beyond the limits. An export of a segment also leaves its connection idle for 3 s.
 	line := fmt.Sprintf(`{"ID":"José","segment":"München","expiredSegment":%d}`, expiry)
-	whileLocked(t, database, func() { harness.Command(t, "export", "--dsn", dsn).Want(t, 0, line) })
+	whileLocked(t, database, func() { harness.Command(t, "export", "--dsn", dsn, "--no-wait").Want(t, 0, line) })
 	headcount("export", "--dsn", dsn, "--segment", "München").Want(t, 0, `"José"`)
 	postgres.Execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('Zoë', 'München', now() + interval '1 day')`)
 	whileLocked(t, database, func() {

@@ -60,7 +60,7 @@ func TestImportVerifyExport(t *testing.T) {
 	// All of it is there already.
 	for _, format := range []string{"ndjson", "csv"} {
 		file := filepath.Join(dir, format)
-		harness.Command(t, "export", "--dsn", database, "--format", format, "--to", file).Want(t, 0, "exported")
+		harness.Command(t, "export", "--dsn", database, "--url", urls, "--format", format, "--to", file).Want(t, 0, "exported")
 		harness.Command(t, "import", "--from", format, file, "--url", urls).Want(t, 0, " 0 created, 0 renewed")
 	}
 

@@ -174,7 +174,7 @@ func TestADraftIsOnlyItsOwners(t *testing.T) {
 		}
 	}
 	harness.Eventually(t, time.Minute, "the draft's row", func() error { return postgres.TryExecute(s.database, `SELECT 1 / count(*) FROM users`) })
-	harness.Command(t, "export", "--dsn", s.database).Want(t, 0, "exported 0 memberships")
+	harness.Command(t, "export", "--dsn", s.database, "--no-wait").Want(t, 0, "exported 0 memberships")
 	harness.Command(t, "export", "--dsn", s.database, "--no-wait", "--segment", drafted).Want(t, 1, "temporary segment")
 }
 

@@ -165,7 +165,7 @@ func TestRepliesWarnOfTitlesThatAreNoSegments(t *testing.T) {
 	}{
 		{"PUT", "/audiences/blocked", `{"q":"buyers AND optuot"}`, 0, `"warning":"the segment \"optuot\" has no members"}`},
 		{"PUT", "/segments/blocked/watch", "", 0, "is a saved audience"},
-		{"POST", "/audience/users?consistency=linearizable", `{"q":"buyers AND NOT blocked"}`, 200, "is a saved audience"},
+		{"POST", "/audience/users?consistency=linearizable", `{"q":"buyers AND NOT blocked"}`, 409, "is a saved audience"},
 		{"GET", "/segments/buyers/users?consistency=linearizable", "", 200, `"next":null}`},
 	} {
 		harness.Eventually(t, 20*time.Second, c.path, func() error { return harness.WantReply(c.method, n.Base+c.path, c.body, c.status, c.words) })

@@ -17,27 +17,27 @@ func TestAnImportFailsForItsOwnRefusedRows(t *testing.T) {
 	load("buyers", 5).Want(t, 0, "has all imported records")
 	postgres.Execute(t, s.database, `CREATE TABLE titles (title text PRIMARY KEY); INSERT INTO titles VALUES ('buyers'), ('unrelated');
 		ALTER TABLE users ADD FOREIGN KEY (segment) REFERENCES titles, ADD CHECK (id <> 'u5')`)
-	load("optout", 3, "--replace").Want(t, 1, "PostgreSQL has refused writes")
-	s.wantDiffering("buyers AND NOT optout", "u3", "u4")
+	load("unsub", 3, "--replace").Want(t, 1, "PostgreSQL has refused writes")
+	s.wantDiffering("buyers AND NOT unsub", "u3", "u4")
 
 	load("buyers", 6).Want(t, 1, "PostgreSQL has refused writes")
-	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusOK, `"differs":true`)
+	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusServiceUnavailable, `"code":"list-incomplete"`)
 
 	t.Log("older rows of the segment do not matter, nor do new ones of another")
-	postgres.Execute(t, s.database, `UPDATE quarantine SET at = now() + interval '1 hour' WHERE segment = 'optout'`)
+	postgres.Execute(t, s.database, `UPDATE quarantine SET at = now() + interval '1 hour' WHERE segment = 'unsub'`)
 	load("buyers", 5).Want(t, 0, "has all imported records")
 
 	t.Log("unless they are too many to tell")
 	postgres.Execute(t, s.database, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index, at)
 		SELECT 'delete', n::text::bytea, 'other', '', '', '', 0, 0, now() + interval '1 hour' FROM generate_series(0, 10000) AS n`)
 	load("buyers", 5).Want(t, 1, "PostgreSQL has refused writes")
-	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusOK, `"differs":true`)
+	s.await(http.MethodGet, "/segments/buyers/users?limit=1", "", http.StatusServiceUnavailable, `"code":"list-incomplete"`)
 
-	t.Log("every list warns if they are too many to search")
+	t.Log("every list fails if they are too many to search")
 	s.put("unrelated", "30d", "bob")
 	postgres.Execute(t, s.database, `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index)
 		SELECT 'delete', n::text::bytea, 'other', '', '', '', 0, 0 FROM generate_series(0, 240000) AS n`)
-	s.await(http.MethodGet, "/segments/unrelated/users?limit=1", "", http.StatusOK, `"differs":true`)
+	s.await(http.MethodGet, "/segments/unrelated/users?limit=1", "", http.StatusServiceUnavailable, `"code":"list-incomplete"`)
 }
 
 func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {

@@ -95,7 +95,7 @@ func recordRoutes(t *testing.T, n *harness.Node) *routeRecorder {
 func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	harness.ParallelLight(t)
 	database := postgres.NewDatabase(t)
-	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, TickSchedule: farTick(), More: "http: {member_lists: true}\n"})
+	n := harness.StartOneNode(t, harness.Settings{PostgresURL: database, TickSchedule: farTick(), More: "http: {member_lists: true}\nwrite: {protected_segments: []}\n"})
 	recorder := recordRoutes(t, n)
 	files := strings.NewReplacer("DSN", database, "BACKUP", t.TempDir()+"/backup", "PEER", n.Peer,
 		"INPUT", harness.WriteInput(t, "in.csv", "id,segment,seq\nann,sports,1\nbob,sports,1\n007,sports,1\nbob,optout,1\nbob,news,1\n"))
@@ -158,16 +158,17 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 		}
 	}
 	run("segments|--format|csv|--counts|--limit|1", 0, "\ufeff.*\n\"sports\",3,,\r\n")
-	run("members|--saved|fans|--format|csv", 0, `id\n007\nann\n`)
-	run("members|sports AND NOT typo|--format|spreadsheet", 0, "\ufeff'id\n\"'007\"\n.*warning: the segment \"typo\" has no members\n")
+	run("members|--saved|fans|--allow-empty-exclusions|--allow-incomplete|--format|csv", 0, `id\n007\nann\n`)
+	run("members|sports AND NOT typo|--allow-empty-exclusions|--allow-incomplete|--format|spreadsheet", 0, "\ufeff'id\n\"'007\"\n.*warning: the segment \"typo\" has no members\n")
+	run("saved|of|ann|--allow-empty-exclusions", 0, `fans\n`)
 	run("members|fans", 0, `warning: "fans" is a saved audience[^\n]*\n`)
 	run("export|--dsn|DSN|--segment|fans", 0, `warning: "fans" is a saved audience[^\n]*\nexported 0 users.*`)
-	run("export|--dsn|DSN|--audience|news AND NOT typo|--no-wait", 0, `[^\n]*bob[^\n]*\nwarning: the segment "typo" has no members\nunchecked: [^\n]*\nexported 1 user.*`)
+	run("export|--dsn|DSN|--audience|news AND NOT typo|--no-wait|--allow-empty-exclusions", 0, `[^\n]*bob[^\n]*\nwarning: the segment "typo" has no members\nunchecked: [^\n]*\nexported 1 user.*`)
 	postgres.Execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('eve', 'stray', 'infinity')`)
-	run("export|--dsn|DSN|--segment|stray", 0, `warning: [^\n]*\nleft out 1 user [^\n]*\nexported 0 users.*`)
+	run("export|--dsn|DSN|--segment|stray|--allow-incomplete", 0, `warning: [^\n]*\nwarning: the list may lack members[^\n]*\nleft out 1 user [^\n]*\nexported 0 users.*`)
 	postgres.Execute(t, database, `DELETE FROM users WHERE id = 'eve'`)
 	run("export|--dsn|DSN|--saved|typo", 1, `[^\n]*nothing was exported.*404.*`)
-	run("changes|--change|left|--format|csv", 0, `id,segment,change,reason,time\ncem,sports,left,removed,\S+\n`)
+	run("changes|--change|left|--allow-incomplete|--format|csv", 0, `id,segment,change,reason,time\ncem,sports,left,removed,\S+\n`)
 	run("changes|--since|2099-01-01T00:00:00Z", 0, ``)
 	run("changes|--after|now", 0, ``)
 	run("metrics", 0, `.*headcount_.*`)

@@ -66,7 +66,7 @@ func TestExportsAndScheduledBackupsInS3(t *testing.T) {
 	var export *harness.Process
 	log := filepath.Join(t.TempDir(), "export.log")
 	key := holdUpload(t, server, func() {
-		export = harness.StartProcess(t, "export", log, log, "export", "--dsn", database, "--format", "csv", "--to", minio.URL+"all")
+		export = harness.StartProcess(t, "export", log, log, "export", "--dsn", database, "--url", base, "--format", "csv", "--to", minio.URL+"all")
 		t.Cleanup(export.Kill)
 	})
 	err := export.Stop(syscall.SIGINT, time.Minute)

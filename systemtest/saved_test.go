@@ -46,7 +46,7 @@ func TestSavedAudiencesEqualPlainSets(t *testing.T) {
 	s := &savedTrial{T: t, random: rand.New(rand.NewPCG(uint64(seed), 0)), model: workload.Model{}, audiences: map[string]*modelAudience{}}
 	s.c = harness.NewCluster(t, 4, harness.Settings{
 		PostgresURL: postgres.NewDatabase(t), BucketWidth: "1s", TickSchedule: fmt.Sprintf("@every %ds", savedTickSeconds),
-		Cluster: map[string]string{"history_points": "1000"}, More: "http:\n  member_lists: true\n",
+		Cluster: map[string]string{"history_points": "1000"}, More: "http: {member_lists: true}\nwrite: {protected_segments: []}\n",
 		Raft: map[string]string{"snapshot_bytes": "64KiB", "trailing_bytes": "64KiB"},
 	})
 	s.c.StartAll()
@@ -247,4 +247,5 @@ func (s *savedTrial) restore() {
 	s.c.Offline(s.c.Nodes[0], "restore", file).Want(s.T, 0, "done")
 	s.c.StartAll()
 	s.c.WaitReady(s.c.Nodes...)
+	harness.WaitSaying(s.T, "is equal to PostgreSQL", "resync", "--url", s.c.Nodes[0].Base) // lists fail until then
 }

@@ -80,11 +80,36 @@ func (s *savedTrial) compareDefinitions(c *client.Client, node string, names []s
 func (s *savedTrial) compareUsers(c *client.Client, node string, names []string) {
 	for range 25 {
 		id := s.anyUser()
-		got, err := c.UserAudiences(s.Context(), id, client.AtLeast(s.version))
+		got, err := c.UserAudiences(s.Context(), id, client.AtLeast(s.version), client.AllowEmptyExclusions())
 		s.must(err)
 		want := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !s.isIn(s.audiences[name].plainAudience, id) })
 		s.same(got, want, node, "the audiences of", id)
+
+		got, err = c.UserAudiences(s.Context(), id)
+		s.must(err)
+		s.same(got, slices.DeleteFunc(want, s.hasEmptyExclusion), node, "the audiences of", id, "by default")
 	}
+}
+
+// hasEmptyExclusion reports whether an audience has a segment without members that somebody could leave the audience by entering.
+func (s *savedTrial) hasEmptyExclusion(name string) bool {
+	a := s.audiences[name].plainAudience
+	for i, title := range a.titles {
+		if len(s.membersOf(plainAudience{titles: []string{title}, has: func(in ...bool) bool { return in[0] }})) > 0 {
+			continue
+		}
+		for bits := range 1 << len(a.titles) {
+			in := make([]bool, len(a.titles))
+			for j := range in {
+				in[j] = j != i && bits>>j&1 != 0
+			}
+			was := a.has(in...)
+			if in[i] = true; was && !a.has(in...) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (s *savedTrial) compareCounts(c *client.Client, node string, quiet client.UnixSeconds) {
@@ -148,13 +173,13 @@ func (s *savedTrial) compareMembers(n *harness.Node, name string) {
 	c, a, fresh := s.at(n), s.audiences[name].plainAudience, client.AtLeast(s.version)
 	defer c.Close()
 	var streamed, paged []string
-	for id, err := range c.AllMembers(s.Context(), a.text, fresh) {
+	for id, err := range c.AllMembers(s.Context(), a.text, fresh, client.AllowEmptyExclusions()) {
 		s.must(err)
 		streamed = append(streamed, id)
 	}
 	s.same(slices.Sorted(slices.Values(streamed)), s.membersOf(a), n.ID, a.text, "streamed") // the order is the database's
 	for after, limit := "", 20+s.random.IntN(80); len(paged) <= len(streamed); {
-		ids, next, err := c.Members(s.Context(), a.text, fresh, client.After(after), client.Limit(limit))
+		ids, next, err := c.Members(s.Context(), a.text, fresh, client.AllowEmptyExclusions(), client.After(after), client.Limit(limit))
 		s.must(err)
 		if paged, after = append(paged, ids...), next; next == "" {
 			break
@@ -169,7 +194,7 @@ func (s *savedTrial) compareMembers(n *harness.Node, name string) {
 	s.same(s.download(n, "/segments/"+url.PathEscape(a.titles[0])), s.membersOf(segment), n.ID, a.titles[0], "as CSV")
 	if name == "reachable" {
 		harness.WaitConverging(s.T, "headcount members", func() error {
-			got := harness.Command(s.T, "members", "--saved", name, "--url", n.Base)
+			got := harness.Command(s.T, "members", "--saved", name, "--allow-empty-exclusions", "--url", n.Base)
 			if got.Status != 0 {
 				return errors.New(got.Stderr)
 			}
@@ -184,7 +209,7 @@ func (s *savedTrial) download(n *harness.Node, path string) []string {
 	var got harness.Reply
 	harness.WaitConverging(s.T, "the members of "+path, func() (err error) {
 		got, err = harness.SendWithin(s.Context(), time.Minute, harness.Request{
-			Method: http.MethodGet, URL: n.Base + path + "/users?format=csv", Header: map[string]string{"Headcount-Min-Version": s.version.String()},
+			Method: http.MethodGet, URL: n.Base + path + "/users?format=csv&allow_empty_exclusions=true", Header: map[string]string{"Headcount-Min-Version": s.version.String()},
 		})
 		if err == nil && got.Status != http.StatusOK {
 			err = errors.New(got.String())

@@ -33,7 +33,9 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 	s.crm.Await(0, "ann", "cy", "di")
 	s.run("saved", "sync", "misspelt", "--to", "other", "--every", "1s").Want(t, 1, "no saved audience")
 	s.run("saved", "put", "misspelt", "buyers AND NOT optuot").Want(t, 0, "saved")
-	s.run("saved", "sync", "misspelt", "--to", "other").Want(t, 0, `warning: the segment "optuot"`)
+	s.run("saved", "sync", "misspelt", "--to", "other", "--every", "1s").Want(t, 1, `excludes the segment "optuot"`)
+	s.run("saved", "put", "partly", "buyers OR byers").Want(t, 0, "saved")
+	s.run("saved", "sync", "partly", "--to", "other").Want(t, 0, `warning: the segment "byers"`)
 
 	t.Log("a list breaks off")
 	syncAt(s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {

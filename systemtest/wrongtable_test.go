@@ -17,7 +17,10 @@ import (
 	"headcount/systemtest/internal/workload"
 )
 
-const tableTrialUsers = 40
+const (
+	tableTrialUsers = 40
+	anyList         = "&consistency=local&allow_incomplete=true&allow_empty_exclusions=true"
+)
 
 // tableTrial compares member lists with two plain maps: the acknowledged writes, and the rows of a table that it damages.
 type tableTrial struct {
@@ -192,9 +195,10 @@ func (d *tableTrial) list() {
 	a, first := d.anyAudience(), d.random.IntN(len(d.Nodes))
 	limit := []int{0, 1000, 1 + d.random.IntN(8)}[d.random.IntN(3)]
 	var ids []string
+	var differs bool
 	for after, pages := "", 0; ; pages++ {
 		got := d.served(d.Nodes[(first+pages)%len(d.Nodes)], a, limit, after)
-		ids = append(ids, got.IDs...)
+		ids, differs = append(ids, got.IDs...), differs || got.Differs
 		if got.Next != "" {
 			if len(got.IDs) != limit {
 				d.t.Fatalf("%s: a page of %d is not the last, and has %v", a.text, limit, got.IDs)
@@ -203,9 +207,9 @@ func (d *tableTrial) list() {
 			continue
 		}
 		d.wantWhole(a, ids)
-		if pages == 0 && len(d.uncopied) == 0 && len(ids) < len(a.members) {
+		if len(d.uncopied) == 0 && len(ids) < len(a.members) {
 			d.totals["short lists"]++
-			if !got.Differs {
+			if !differs {
 				d.t.Fatalf("%s, with limit %d: the list has only %v of %v, and does not say so", a.text, limit, ids, a.members)
 			}
 		}
@@ -217,9 +221,9 @@ func (d *tableTrial) list() {
 func (d *tableTrial) served(n *harness.Node, a drawnAudience, limit int, after string) (got harness.List) {
 	harness.Eventually(d.t, time.Minute, n.ID+" listing "+a.text, func() (err error) {
 		if limit == 0 {
-			got, err = harness.Download(d.t.Context(), n, a.text)
+			got, err = harness.Download(d.t.Context(), n, a.text, anyList)
 		} else {
-			got, err = harness.GetPage(d.t.Context(), n, a.text, fmt.Sprint("&limit=", limit, after))
+			got, err = harness.GetPage(d.t.Context(), n, a.text, fmt.Sprint("&limit=", limit, after, anyList))
 		}
 		d.wantOnlyMembers(a, got.IDs)
 		if errors.Is(err, harness.ErrNoList) {
@@ -246,7 +250,7 @@ var tableTrialID = regexp.MustCompile(`u\d+-\d\d`)
 
 // command repeats a command that prints a list until it succeeds, and judges all that it prints.
 func (d *tableTrial) command(a drawnAudience, args ...string) {
-	args = append(args, "--url", d.anyNode().Base)
+	args = append(args, "--allow-incomplete", "--allow-empty-exclusions", "--url", d.anyNode().Base)
 	harness.Eventually(d.t, time.Minute, fmt.Sprint(args), func() error {
 		got := harness.Command(d.t, args...)
 		ids := tableTrialID.FindAllString(got.Stdout, -1)

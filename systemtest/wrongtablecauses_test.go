@@ -18,13 +18,14 @@ import (
 	"headcount/systemtest/internal/postgres"
 )
 
-// wantDiffering wants a page and a download to have exactly these users, and to say that PostgreSQL differs.
+// wantDiffering wants a page and a download that accept an incomplete list to have exactly these users, and to say that they
+// may lack some.
 func (s *site) wantDiffering(expression string, ids ...string) {
 	s.t.Helper()
 	ctx, n := s.t.Context(), s.Running()[0]
 	for _, list := range []func() (harness.List, error){
-		func() (harness.List, error) { return harness.Download(ctx, n, expression) },
-		func() (harness.List, error) { return harness.GetPage(ctx, n, expression, "") },
+		func() (harness.List, error) { return harness.Download(ctx, n, expression, "&allow_incomplete=true") },
+		func() (harness.List, error) { return harness.GetPage(ctx, n, expression, "&allow_incomplete=true") },
 	} {
 		harness.Eventually(s.t, time.Minute, "a list of "+expression, func() error {
 			got, err := list()
@@ -40,6 +41,7 @@ func (s *site) wantDiffering(expression string, ids ...string) {
 func startSyncedSite(t *testing.T, database string) *site {
 	s := startSite(t, harness.Settings{PostgresURL: database})
 	s.put("buyers", "30d", "ann", "bob", "cy")
+	s.put("optout", "never", "zed")
 	s.run("saved", "put", "reachable", "buyers AND NOT optout").Want(t, 0, "saved")
 	s.awaitCopy()
 	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "3 now")
@@ -51,7 +53,6 @@ func (s *site) wantSyncRefused(words string, members int) {
 	s.t.Helper()
 	s.run("saved", "sync", "reachable", "--to", "vip").Want(s.t, 1, words)
 	s.await(http.MethodGet, "/segments/vip/count?consistency=linearizable", "", http.StatusOK, fmt.Sprintf(`"usersCount":%d}`, members))
-	s.AwaitFinding(finding.PostgresDiffers, "")
 }
 
 // One foreign key refuses an erasure, and another an opt-out. The sync is the first to list, so no finding warns it.
@@ -72,10 +73,11 @@ func TestListsHonourWritesInQuarantine(t *testing.T) {
 	s.await(http.MethodGet, "/users/ann?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
 	s.wantDiffering("buyers AND NOT optout", "cy")
 	s.wantDiffering("vip", "cy")
-	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable"), t); len(got) != 1 || got[0].ID != "cy" {
+	s.AwaitFinding(finding.PostgresDiffers, "")
+	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable", "--allow-incomplete"), t); len(got) != 1 || got[0].ID != "cy" {
 		t.Errorf("exported %v, want cy", got)
 	}
-	harness.Command(t, "export", "--dsn", s.database).Want(t, 0, "unchecked")
+	s.run("export", "--dsn", s.database).Want(t, 1, "may lack members")
 	s.run("export", "--dsn", s.database, "--segment", "buyers", "--no-wait").Want(t, 0, "unchecked")
 	s.await(http.MethodGet, "/metrics", "", http.StatusOK, "\nheadcount_members_withheld_total ")
 	if harness.WantReply(http.MethodGet, s.Nodes[0].Base+"/metrics", "", http.StatusOK, "\nheadcount_members_withheld_total 0\n") == nil {
@@ -99,6 +101,7 @@ func TestARestoredClusterListsOnlyWhomItCounts(t *testing.T) {
 	s.Offline(n, "restore", file).Want(t, 0, "done")
 	s.Start(n)
 	s.wantDiffering("vip", "stays")
+	s.wantReply("/segments/vip/users", http.StatusServiceUnavailable, "headcount resync")
 	s.AwaitFinding(finding.ResyncNeeded, "")
 	s.resync()
 	s.awaitMembers("later", "stays")

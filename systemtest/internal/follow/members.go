@@ -42,15 +42,11 @@ func List(ctx context.Context, n *harness.Node, segment string, limit int) (Set,
 	members := Set{}
 	for after := ""; ; {
 		var page struct {
-			Users   []struct{ ID string }
-			Next    string
-			Differs bool
+			Users []struct{ ID string }
+			Next  string
 		}
 		if err := harness.Get(ctx, fmt.Sprintf("%s/users?consistency=linearizable&limit=%d%s", segmentURL(n, segment), limit, after), &page); err != nil {
 			return nil, err
-		}
-		if page.Differs {
-			return nil, fmt.Errorf("PostgreSQL differs from the cluster in %s", segment)
 		}
 		for _, user := range page.Users {
 			members[user.ID] = 1

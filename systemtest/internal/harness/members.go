@@ -12,7 +12,10 @@ import (
 	"net/url"
 	"os"
 	"regexp"
+	"strings"
 	"time"
+
+	"headcount/internal/errcode"
 )
 
 const (
@@ -20,7 +23,7 @@ const (
 	listTimeout   = 10 * time.Second // outlasts a node's wait for PostgreSQL
 )
 
-// ErrNoList is the cause of the failures that a member list may have: no reply, 503, or a reply that broke off.
+// ErrNoList is the cause of the failures that a member list may have: no reply, 503, an empty exclusion, or a reply that broke off.
 var ErrNoList = errors.New("no list")
 
 // List is a page or a download of members.
@@ -51,9 +54,10 @@ func GetPage(ctx context.Context, n *Node, expression, more string) (List, error
 	return list, nil
 }
 
-// Download lists all users of an expression. If it breaks off, the error comes with those who were handed out.
-func Download(ctx context.Context, n *Node, expression string) (List, error) {
-	got, err := askForList(ctx, n, expression, "&format=ndjson")
+// Download lists all users of an expression. If it breaks off, the error comes with those who were handed out. more is as for
+// [GetPage].
+func Download(ctx context.Context, n *Node, expression string, more ...string) (List, error) {
+	got, err := askForList(ctx, n, expression, "&format=ndjson"+strings.Join(more, ""))
 	if got.Status != http.StatusOK {
 		return List{}, err
 	}
@@ -74,7 +78,7 @@ func askForList(ctx context.Context, n *Node, expression, more string) (Reply, e
 	switch {
 	case err != nil:
 		return got, fmt.Errorf("%w: %w", ErrNoList, err)
-	case got.Status == http.StatusServiceUnavailable:
+	case got.Status == http.StatusServiceUnavailable, got.Status == http.StatusConflict && bytes.Contains(got.Body, []byte(errcode.EmptyExclusion)):
 		return got, fmt.Errorf("%w: %v", ErrNoList, got)
 	case got.Status != http.StatusOK:
 		return got, fmt.Errorf("reply %v, want 200 or 503", got)

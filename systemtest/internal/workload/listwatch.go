@@ -44,8 +44,8 @@ var exclusions = []struct {
 }
 
 // ListWatch judges member lists at all times, whatever is broken. It erases users of an audience, removes them and opts them
-// out, and lists the audience on every node with default requests. A node may refuse; it may not hand out a user whose
-// exclusion was acknowledged before the request.
+// out, and lists the audience on every node, by default requests and by local ones, which do not wait for the copy. A node may
+// refuse; it may not hand out a user whose exclusion was acknowledged before the request.
 //
 // Each user is added by one attempt, and left alone unless that is acknowledged, so no late write undoes an exclusion.
 type ListWatch struct {
@@ -139,7 +139,7 @@ func (w *ListWatch) acknowledged() int {
 
 // watch fails the test at a node's first wrong list.
 func (w *ListWatch) watch(n *harness.Node) {
-	for download := false; ; download = !download {
+	for turn := 0; ; turn++ {
 		select {
 		case <-w.ctx.Done():
 			return
@@ -147,23 +147,23 @@ func (w *ListWatch) watch(n *harness.Node) {
 		case <-time.After(time.Duration(len(w.nodes)) * 2 * harness.PollEvery):
 		}
 		asked := time.Now()
-		if err := w.judge(n, download); err != nil {
+		if err := w.judge(n, turn%2 == 1, []string{"&consistency=local", ""}[turn/2%2]); err != nil {
 			w.t.Errorf("%s was asked for a list at %s: %v", n.ID, asked.Format(harness.TimeOfDay), err)
 			return
 		}
 	}
 }
 
-func (w *ListWatch) judge(n *harness.Node, download bool) (err error) {
+func (w *ListWatch) judge(n *harness.Node, download bool, more string) (err error) {
 	w.suspended.RLock()
 	defer w.suspended.RUnlock()
 	before, kind := w.acknowledged(), "pages"
 	var list harness.List
 	if download {
 		kind = "downloads"
-		list, err = harness.Download(w.ctx, n, reachable)
+		list, err = harness.Download(w.ctx, n, reachable, more)
 	} else {
-		list, err = harness.GetPage(w.ctx, n, reachable, "")
+		list, err = harness.GetPage(w.ctx, n, reachable, more)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
