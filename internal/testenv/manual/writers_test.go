@@ -87,6 +87,7 @@ func TestWriters(t *testing.T) {
 			prints: "count 1\n", check: sizes(5),
 		},
 		{name: "folds into nothing that is sent", script: "add u1 @\ncount @\ndelete u1 @\nadd u1 @\ncount @\n", prints: "count 1\ndone\ncount 1\n"},
+		{name: "undoes no erasure", script: "add @ @\nadd stays @\nerase @\ncount @\n", prints: "done\ncount 1\n"},
 		{name: "orders", script: "remove u1 @ 2\nadd u1 @ 1\nadd u2 @\ncount @\n", prints: "count 1\n", check: sizes(2, 1)},
 		{name: "a version of many shards", script: numbered(1, 60, "add u# @\ncount @\n"), prints: numbered(1, 60, "count #\n"), check: connections(1)},
 
