@@ -32,7 +32,7 @@
 //	the console    console*
 //	processes      faults, failover, elections, signals, gossip
 //	networks       cutlink, balanced, proxies
-//	disks          damage, disklow, diskfull, powerloss, snapshot*, files*, copied_directory, clustersetback, purge
+//	disks          damage, disklow, diskfull, powerloss, snapshot*, files*, copied_directory, clustersetback, purge, setaside
 //	overload       overload
 //	slow nodes     limping*
 //	growth         membership, growth, spread, splitlimits
@@ -40,6 +40,7 @@
 //	operations     recovery, security, findings*, metrics, prometheus, kubernetes, s3
 //	releases       upgrade*, rollout; fixture* and releases (what each release has stored, in testdata/releases)
 //	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
+//	privacy        defaults* (no answer has somebody who has opted out or was erased)
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)
 //
 // # Which tests run
