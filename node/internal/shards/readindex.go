@@ -16,6 +16,13 @@ import (
 // retryPause is after how long a request that somebody waits for is tried again.
 const retryPause = 5 * time.Millisecond
 
+// A round costs several times what a lookup does. So after a round of at least crowdMin reads, the next waits for as many
+// to come back, but for no longer than fillDelay.
+const (
+	crowdMin  = 4
+	fillDelay = time.Millisecond
+)
+
 // readRounds finds the index that this node's machine must reach before it answers a
 // linearizable read.
 //
@@ -26,9 +33,14 @@ type readRounds struct {
 	mu   sync.Mutex
 	next *readRound    // for the reads that come now; nil: nobody waits for it
 	wake chan struct{} // capacity 1: one note that there is a round to begin is enough
+
+	expected int // reads that the next round waits for; 0: none
 }
 
 type readRound struct {
+	reads int           // that have joined; mu protects it
+	full  chan struct{} // closed when they are as many as expected
+
 	done  chan struct{} // closed when what follows is set
 	index uint64
 	err   error
@@ -58,8 +70,11 @@ func (r *readRounds) nextRound() *readRound {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.next == nil {
-		r.next = &readRound{done: make(chan struct{})}
+		r.next = &readRound{full: make(chan struct{}), done: make(chan struct{})}
 		r.wake <- struct{}{} // there is room: the last note was taken before the last round
+	}
+	if r.next.reads++; r.next.reads == r.expected {
+		close(r.next.full)
 	}
 	return r.next
 }
@@ -72,17 +87,44 @@ func (r *readRounds) run(ctx context.Context, ask func(context.Context) (uint64,
 		case <-ctx.Done():
 			return
 		}
-		r.mu.Lock()
-		round := r.next
-		r.next = nil
-		r.mu.Unlock()
+		round := r.take()
 		asking, cancel := context.WithTimeout(ctx, peers.AttemptTimeout)
 		round.index, round.err = ask(asking)
 		cancel()
+		r.expectAgain(round)
 		close(round.done)
 		if round.err != nil {
 			wait.Pause(ctx, retryPause)
 		}
+	}
+}
+
+// take returns the next round once it has filled. No further read can join it.
+func (r *readRounds) take() *readRound {
+	r.mu.Lock()
+	round, fills := r.next, r.expected > 0
+	r.mu.Unlock()
+	if fills {
+		select {
+		case <-round.full:
+		case <-time.After(fillDelay):
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.next, r.expected = nil, 0
+	return round
+}
+
+// expectAgain has the next round wait for the readers of one that is about to end, beside those who have joined it already.
+func (r *readRounds) expectAgain(ending *readRound) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if ending.reads < crowdMin {
+		return
+	}
+	if r.expected = ending.reads; r.next != nil {
+		r.expected += r.next.reads
 	}
 }
 
