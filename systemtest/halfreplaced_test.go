@@ -34,7 +34,7 @@ const (
 func startMidway(t *testing.T, size int, settings map[string]string) *midway {
 	harness.ParallelLight(t)
 	m := &midway{T: t, database: postgres.NewDatabase(t), backup: filepath.Join(t.TempDir(), "backup")}
-	m.c = harness.NewCluster(t, 1, harness.Settings{PostgresURL: m.database, Postgres: settings, More: "http: {member_lists: true, stop_delay: 0s}\n"})
+	m.c = harness.NewCluster(t, 1, harness.Settings{PostgresURL: m.database, Postgres: settings, More: "http: {member_lists: true, stop_delay: 0s}\nwrite: {protected_segments: []}\n"})
 	m.n = m.c.Nodes[0]
 	for i := range size {
 		m.old, m.next = append(m.old, fmt.Sprintf("u%05d", i)), append(m.next, fmt.Sprintf("u%05d", size/2+i))
@@ -110,10 +110,10 @@ func (m *midway) startFrom(disk string) {
 	m.start()
 }
 
-func (m *midway) wantList(title string, want []string) {
+func (m *midway) wantList(title string, want []string, more ...string) {
 	m.Helper()
 	harness.Eventually(m, 40*time.Second, "the list of "+title, func() error {
-		got, err := harness.GetPage(m.Context(), m.n, title, "&consistency=linearizable&limit=10000")
+		got, err := harness.GetPage(m.Context(), m.n, title, "&limit=10000"+strings.Join(more, ""))
 		if err == nil && !slices.Equal(got.IDs, want) {
 			m.Fatalf("%s has %d members, want %d others", title, len(got.IDs), len(want))
 		}
@@ -123,13 +123,14 @@ func (m *midway) wantList(title string, want []string) {
 
 func (m *midway) wantIncomplete() {
 	m.Helper()
+	const accepting = "&allow_incomplete=true" // the cluster may await its resync
 	if f := m.c.AwaitFinding(finding.SegmentIncomplete, ""); !strings.Contains(f.Message, `["optout"]`) {
 		m.Errorf("the finding says: %s", f.Message)
 	}
-	if _, err := harness.Download(m.Context(), m.n, "other AND NOT optout"); err == nil || !strings.Contains(err.Error(), "segment-incomplete") {
+	if _, err := harness.Download(m.Context(), m.n, "other AND NOT optout", accepting); err == nil || !strings.Contains(err.Error(), "segment-incomplete") {
 		m.Errorf("the list is not refused: %v", err)
 	}
-	m.wantList("other", m.next[len(m.next)-40:])
+	m.wantList("other", m.next[len(m.next)-40:], accepting)
 }
 
 // eraseOthers erases users of the new list, and waits until PostgreSQL knows.

@@ -239,9 +239,9 @@ func (n *night) repairIncomplete() {
 	if !n.mayBeIncomplete || !strings.Contains(found.Message, `"vip"`) {
 		n.t.Fatalf("a whole list was left: %v, and the finding is: %s", !n.mayBeIncomplete, found.Message)
 	}
-	n.await(http.MethodGet, "/segments/"+witnesses+"/users", "", http.StatusOK, "")
+	n.await(http.MethodGet, "/segments/"+witnesses+"/users?allow_incomplete=true", "", http.StatusOK, "")
 	for _, expression := range []string{"vip", witnesses + " AND NOT vip"} {
-		if list, err := harness.GetPage(n.t.Context(), n.Running()[0], expression, ""); err == nil {
+		if list, err := harness.GetPage(n.t.Context(), n.Running()[0], expression, "&allow_incomplete=true"); err == nil {
 			n.t.Fatalf("%s is listed with %d users", expression, len(list.IDs))
 		}
 	}
