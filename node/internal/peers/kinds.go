@@ -55,6 +55,8 @@ const (
 	KindHoldings transport.Kind = 128 // a query: which segments of a list these users are in
 	KindPending  transport.Kind = 129 // a query: how many writes to those segments a snapshot of PostgreSQL lacks
 	KindUpload   transport.Kind = 130 // a query: what the shard knows of an upload
+
+	KindHurryCopy transport.Kind = 131 // a list waits for PostgreSQL; to the shard's leader
 )
 
 // Handle registers the handler for a kind of request. Requests are refused until the cluster group is open.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 	"time"
 
 	"headcount/fsm"
@@ -53,10 +54,14 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 		return nil, err
 	}
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
+	hurry := sync.OnceFunc(func() { rd.hurryCopy(ctx) })
 	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ memberlists.View, err error) {
 		check := &listCheck{rd, q.Expr.Titles, snapshot, notice, at, including(latest, snapshot)}
 		view.Memory, view.Auditor = check, check
 		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked, latest...)
+		if errors.Is(err, memberlists.ErrBehind) {
+			hurry()
+		}
 		view.At = at - int64(view.Age/time.Second) // at a later instant, it would miss those whose renewals the copy still lacks
 		if r.Linearizable {
 			view.At = min(began, at)

@@ -36,7 +36,13 @@ func TestEntriesWaitForTheirBatchToFillOnlyOnce(t *testing.T) {
 		start, first, second := apply(fsm.AppendAck(nil, 0)), empty(), empty()
 		next(start, 2, batchDelay)
 		next(first, 1, 0)
-		empty()
+		third := empty()
 		next(second, 1, batchDelay)
+
+		awaited := empty()
+		outbox.of.HurryCopy()
+		next(third, 1, 0)
+		empty()
+		next(awaited, 1, batchDelay)
 	})
 }

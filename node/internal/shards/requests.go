@@ -16,6 +16,7 @@ import (
 func (set *Set) handleRequests() {
 	set.Peers.Handle(peers.KindForward, set.answerForward)
 	set.Peers.Handle(peers.KindReadIndex, set.answerReadIndex)
+	set.Peers.Handle(peers.KindHurryCopy, set.answerHurryCopy)
 	set.Peers.Handle(peers.KindTerm, set.answerTerm)
 	set.Peers.Handle(peers.KindMirror, func(ctx context.Context, payload []byte) ([]byte, error) {
 		return mirror.Answer(ctx, payload, set.ServingReplica)
