@@ -113,7 +113,7 @@ func upgradeUnderLoad(t *testing.T, c *harness.Cluster, old string, before workl
 	load.Reach(load.Percent(50))
 	replaceProgram(t, c, c.Nodes[0], harness.Program)
 	replaceProgram(t, c, c.Nodes[2], harness.Program)
-	awaitVersion(t, c.Nodes[0], 20)
+	awaitVersion(t, c.Nodes[0], 21)
 	c.AwaitNoFinding(finding.ReleasesDiffer)
 
 	stranger := harness.NewCluster(t, 1, harness.Settings{PostgresURL: database}) // the upgraded cluster owns its database
@@ -135,6 +135,14 @@ func upgradeUnderLoad(t *testing.T, c *harness.Cluster, old string, before workl
 	c.StartAll()
 	c.WaitReady(c.Nodes...)
 	workload.Verify(t, c.Nodes, want, 60, database)
+
+	run := func(args ...string) harness.Result {
+		return harness.Command(t, append(args, "--url", c.Nodes[0].Base)...)
+	}
+	run("set", "--json").Want(t, 0, `"write.protected_segments":"[]"`) // only a new cluster gets the default
+	run("set", "write.protected_segments", "[optout]").Want(t, 0, "set")
+	run("put", "leaves", "optout").Want(t, 0, "created")
+	run("rm", "leaves", "--suppress", "none").Want(t, 0, "suppressed permanently")
 }
 
 // A program written against the last release's Go client compiles with today's, and works: here,

@@ -54,7 +54,7 @@ func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 // Send runs a sender for each webhook until ctx ends. It is a duty of the leader of shard 0.
 func (s *Set) Send(ctx context.Context) {
 	var pruning sync.WaitGroup
-	defer pruning.Wait()
+	defer wait.For(&pruning)
 	pruning.Go(func() { s.prune(ctx) })
 	running := make(map[string]*sender)
 	wait.Every(ctx, time.Second, func() {
