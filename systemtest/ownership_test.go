@@ -232,7 +232,7 @@ func TestANewClusterBesideEarlierRows(t *testing.T) {
 			s.WaitReady(n)
 			s.AwaitFinding(finding.ResyncNeeded, "")
 			s.put("other", "30d", "u2")
-			s.await(http.MethodGet, "/segments/other/users?consistency=linearizable", "", http.StatusOK, "u2")
+			s.await(http.MethodGet, "/segments/other/users?allow_incomplete=true", "", http.StatusOK, "u2")
 			s.Restart(n)
 			s.AwaitFinding(finding.ResyncNeeded, "")
 			const watches = `SELECT count(segment) FROM headcount_watches`
