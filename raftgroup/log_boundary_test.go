@@ -142,7 +142,7 @@ func TestAFollowerConvergesWhateverOrderRequestsComeIn(t *testing.T) {
 				switch n := random.IntN(10); {
 				case n < 4:
 					after := between(0, h.last())
-					if last := between(after, h.last()); s.append(h, after, last, between(0, commit)) {
+					if last := between(max(after, 1), h.last()); s.append(h, after, last, between(0, commit)) {
 						confirmed = max(confirmed, last)
 					} else if after <= confirmed {
 						t.Fatalf("an append after %d is rejected, and %d was confirmed", after, confirmed)
