@@ -122,12 +122,13 @@ func (st *state) applyTaken(u *upcoming, news *outboxEntry) (s Status, isNews bo
 	return st.applyRecord(u, news)
 }
 
-// supersede applies a put as if it had come before its user's erasure.
+// supersede applies a put as if it had come before its user's erasure. The exception is an opt-out of a user who is back.
 func (st *state) supersede(u *upcoming, news *outboxEntry) (s Status, isNews bool) {
 	if !st.isOptOut(u) {
 		return Superseded, false
 	}
-	if !st.maySuppress(u.key) { // it is better to keep the ID than to lose the opt-out
+	// A suppression would end what was written since the erasure. Without room for one, keeping the ID beats losing the opt-out.
+	if st.membershipsOf(u.key).Memberships > 0 || !st.maySuppress(u.key) {
 		return st.applyRecord(u, news)
 	}
 	st.turnIntoSuppression(u, u.record.Expiry)

@@ -62,7 +62,9 @@ func TestAnErasureHolds(t *testing.T) {
 		"one that was not held":         {[]fsm.Record{leave}, visit, fsm.Created, 0, []fsm.Record{visit}},
 		"the shard's first ordered one": {[]fsm.Record{leave}, at(1, visit), fsm.Superseded, 0, nil},
 
-		"an opt-out that was taken before": {[]fsm.Record{leave, visit}, takenAt(noon, optOut), fsm.Superseded, fsm.Never, []fsm.Record{suppress("ann", fsm.Never)}},
+		"an opt-out that was taken before": {[]fsm.Record{leave}, takenAt(noon, optOut), fsm.Superseded, fsm.Never, []fsm.Record{suppress("ann", fsm.Never)}},
+		"one of a user who is back":        {[]fsm.Record{leave, visit}, takenAt(noon, optOut), fsm.Created, 0, []fsm.Record{optOut}},
+		"one beside a later opt-out":       {[]fsm.Record{leave, optOut}, takenAt(noon, bounce), fsm.Created, 0, []fsm.Record{bounce}},
 		"an ordered opt-out":               {[]fsm.Record{leave}, at(1, bounce), fsm.Superseded, noon + 2*day, []fsm.Record{suppress("ann", noon+2*day)}},
 		"an opt-out of an earlier upload":  {[]fsm.Record{beginUpload(id, 1), leave}, within(id, optOut), fsm.Superseded, fsm.Never, []fsm.Record{suppress("ann", fsm.Never)}},
 		"an opt-out that has expired":      {[]fsm.Record{leave}, takenAt(noon, put("ann", "optout", noon-1)), fsm.Superseded, 0, nil},
