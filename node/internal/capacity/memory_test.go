@@ -1,8 +1,14 @@
 package capacity
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"headcount/fsm"
+	"headcount/internal/record"
 )
 
 func TestAReportCorrectsTheEstimate(t *testing.T) {
@@ -29,6 +35,25 @@ func TestAReportCorrectsTheEstimate(t *testing.T) {
 		}
 		if got := g.correct(c.reported); got != c.want {
 			t.Errorf("%s: %d, want %d", c.name, got, c.want)
+		}
+	}
+}
+
+func TestFullMemoryRefusesOptOutsAndErasuresLast(t *testing.T) {
+	records := map[string]fsm.Record{
+		"addition": {Op: fsm.OpPut, Segment: []byte("news")}, "opt-out": {Op: fsm.OpPut, Segment: []byte("optout")},
+		"removal": {Op: fsm.OpDelete}, "ordered": {Op: fsm.OpDelete, Window: 600}, "erasure": {Op: fsm.OpErase}, "suppression": {Op: fsm.OpSuppress},
+	}
+	for want, full := range map[string]fullMemory{
+		"addition":                 {},
+		"addition opt-out ordered": {spent: true},
+		"addition erasure opt-out ordered suppression": {spent: true, swamped: true},
+	} {
+		refused := slices.DeleteFunc(slices.Sorted(maps.Keys(records)), func(name string) bool {
+			return !full.refuses(new(records[name]), record.TitlesOf("optout"))
+		})
+		if got := strings.Join(refused, " "); got != want {
+			t.Errorf("refused are %q, want %q", got, want)
 		}
 	}
 }
