@@ -220,7 +220,7 @@ func (s *sender) resize(took time.Duration, err error) {
 
 // sendLoss sends the reset that takes a webhook from a position that is gone to the end of the feed.
 func (s *sender) sendLoss(ctx context.Context, from string, cause error) error {
-	if s.reset.from != from {
+	if s.reset.to == "" || s.reset.from != from {
 		if from != feed.Anew { // then an operator has asked for it
 			s.logger.Error("a webhook has lost changes, so its receiver is sent a reset message", "webhook", s.hook.Name, "err", cause)
 			s.lost.set(s.hook.Name, time.Now(), "has missed changes that the feed no longer has")
