@@ -26,7 +26,7 @@ have expired, even with --suppress none. To erase the users who are listed in a 
 
 const rmExample = `  headcount rm ann sports              # ann leaves one segment
   headcount rm ann --suppress never    # ann is erased, and the suppression never ends
-  headcount rm ann --suppress none     # ann is erased, and can be added again`
+  headcount rm ann --suppress none     # ann is erased, and can be added again unless she had opted out`
 
 const suppressChoices = "--suppress never to keep them out for good, a length such as --suppress 90d, or --suppress none to let the next write or import add them again"
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"headcount/internal/record"
 	"headcount/tools/importer"
 	"headcount/tools/source"
 )
@@ -114,6 +115,9 @@ func importUsers(ctx context.Context, o importer.Options, flags importFlags, pat
 		}
 		o.From = &source.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
 		return importer.Run(ctx, o)
+	}
+	if f := &flags.file; f.expiresIn == "" && f.segment != "" && !f.remove && importer.IsProtected(ctx, o, f.segment) {
+		f.expiresIn = record.NeverText
 	}
 	return importFiles(ctx, o, flags, at, path)
 }

@@ -25,7 +25,8 @@ func clientOf(t *testing.T, n *harness.Node) *client.Client {
 func TestAnOptOutLastsByDefault(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSiteOf(t, 3, harness.Settings{})
-	s.put("news", "90d", "u1", "u2", "u3", "u4", "stays")
+	s.put("news", "90d", "u1", "u2", "u3", "u4", "u5", "stays")
+	s.run("import", "--segment", "optout", harness.WriteInput(t, "out.csv", "id\nu5\n")).Want(t, 0, "1 created")
 	s.run("put", "u1", "optout").Want(t, 0, "created")
 	s.await(http.MethodPost, "/users", `{"ID":"u2","segment":"optout"}`, http.StatusCreated, "")
 	s.run("import", harness.WriteInput(t, "out.ndjson", `{"ID":"u3","segment":"optout"}`)).Want(t, 0, "1 created")

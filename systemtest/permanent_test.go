@@ -26,7 +26,7 @@ func TestPermanentMemberships(t *testing.T) {
 		t.Helper()
 		const atTheEnd = "consistency=linearizable&at=9999-12-31T23:59:59Z"
 		want("GET", "/segments/count?"+atTheEnd, "", 200, `"usersCount":`+count)
-		want("GET", "/audience/count?q=optout+AND+NOT+other&"+atTheEnd, "", 200, `"usersCount":`+count)
+		want("GET", "/audience/count?q=blocked+AND+NOT+other&"+atTheEnd, "", 200, `"usersCount":`+count)
 		want("GET", "/users/ann", "", 200, `"expiredSegment":253402300799`)
 		headcount("get", "ann").Want(t, 0, "never")
 	}
@@ -36,13 +36,13 @@ func TestPermanentMemberships(t *testing.T) {
 	if err := os.WriteFile(list, []byte("id,expiry\nann,never\nbob,infinity\ncid,\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	headcount("import", list, "--segment", "optout", "--expires-in", "never", "--replace").Want(t, 0, "3 records will never expire")
+	headcount("import", list, "--segment", "blocked", "--expires-in", "never", "--replace").Want(t, 0, "3 records will never expire")
 	headcount("import", list, "--segment", "other", "--expires-in", "never", "--cap-expiry", "1d").Want(t, 0, "")
-	headcount("import", "--from", "postgres", "--dsn", database, "--query", `SELECT 'dan', 'optout', 'infinity'::timestamptz`).Want(t, 0, "1 record will never expire")
-	want("POST", "/users", `{"ID":"eve","segment":"optout"}`, 201, "created")
-	want("POST", "/users", `{"ID":"eve","segment":"optout","expiresIn":"never"}`, 200, "renewed")
-	want("POST", "/users", `{"ID":"eve","segment":"optout"}`, 200, "unchanged")
-	want("POST", "/users", `{"ID":"passing","segment":"optout"}`, 201, "created")
+	headcount("import", "--from", "postgres", "--dsn", database, "--query", `SELECT 'dan', 'blocked', 'infinity'::timestamptz`).Want(t, 0, "1 record will never expire")
+	want("POST", "/users", `{"ID":"eve","segment":"blocked"}`, 201, "created")
+	want("POST", "/users", `{"ID":"eve","segment":"blocked","expiresIn":"never"}`, 200, "renewed")
+	want("POST", "/users", `{"ID":"eve","segment":"blocked"}`, 200, "unchanged")
+	want("POST", "/users", `{"ID":"passing","segment":"blocked"}`, 201, "created")
 	headcount("split", "3").Want(t, 0, "")
 	c.Kill(n)
 	c.StartAll()
@@ -58,7 +58,7 @@ func TestPermanentMemberships(t *testing.T) {
 	c.WaitReady(n)
 	wantForever("5")
 
-	postgres.Execute(t, database, `insert into users (id, segment, expired_segment) values ('fay', 'optout', 'infinity')`)
+	postgres.Execute(t, database, `insert into users (id, segment, expired_segment) values ('fay', 'blocked', 'infinity')`)
 	headcount("resync").Want(t, 0, "memberships: 10,")
 	wantForever("6")
 	// With the note of a gap, verify compares each row.

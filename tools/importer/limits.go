@@ -38,6 +38,12 @@ func askLimits(ctx context.Context, o Options, roles ...string) (l limits, _ err
 	return l, nil
 }
 
+// IsProtected reports whether the cluster says that a segment holds opt-outs.
+func IsProtected(ctx context.Context, o Options, title string) bool {
+	l, _ := askLimits(ctx, o) // the import itself reports what is wrong with the token
+	return slices.Contains(l.ProtectedSegments, title)
+}
+
 func (l limits) areKnown() bool { return l.LifetimeMax > 0 }
 
 // judge gives a record the problem for which the cluster would reject it. An error would stop the import.

@@ -102,7 +102,7 @@ func (e *eraser) tellErased(took time.Duration) {
 		e.say("they are suppressed %s", r.Suppressed)
 	}
 	if r.OptedOut > 0 && e.suppress != client.Forever {
-		e.say("%d of them had a membership in a protected segment, and are suppressed at least until that would have expired", r.OptedOut)
+		e.say("%d of them had a membership in a protected segment: each is suppressed at least until that would have expired", r.OptedOut)
 	}
 	if r.WithoutMemberships > 0 {
 		e.say("warning: %d of them had no membership, such as %q: unless they were erased or had expired before, check the spelling and the case", r.WithoutMemberships, e.absent)

@@ -76,7 +76,7 @@ func (m *importer) remarks() {
 		fmt.Fprintf(m.output, "left out %s of suppressed users\n", m.counted(m.total.Suppressed))
 	}
 	if m.total.Superseded > 0 {
-		fmt.Fprintf(m.output, "left out %s that newer writes have superseded\n", m.counted(m.total.Superseded))
+		fmt.Fprintf(m.output, "left out %s that newer writes or erasures have superseded\n", m.counted(m.total.Superseded))
 	}
 	if m.total.Expired > 0 && m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
 		fmt.Fprintln(m.output, `warning: all memberships had expired, so none counts: if the expiry column holds the times of events, add the lifetime to those times, or say "--columns ,,-" and --expires-in`)
@@ -89,7 +89,7 @@ func (m *importer) remarks() {
 			p.Invisible, display.Counted(p.Cleaned, "name"), p.FirstCleaned)
 	}
 	if m.noExpiry > 0 {
-		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
+		fmt.Fprintf(m.output, "%s had no expiry and got the cluster's default, which is permanent only in a protected segment: --expires-in gives another\n", m.counted(int64(m.noExpiry)))
 	}
 	if m.permanent > 0 {
 		fmt.Fprintf(m.output, "%s will never expire\n", m.counted(int64(m.permanent)))

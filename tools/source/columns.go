@@ -251,7 +251,7 @@ func (f *File) lacking(names []string, at layout) string {
 		missing = append(missing, "for the segment (or say --segment NAME for all)")
 	}
 	if at[roleExpiry] < 0 && at[roleLifetime] < 0 && at[roleRemove] < 0 && f.Expiry == 0 && f.needs(roleExpiry) {
-		missing = append(missing, "for the expiry (or say --expires-in 30d for all)")
+		missing = append(missing, "for the expiry (or say --expires-in 30d for all, or --expires-in never for opt-outs)")
 	}
 	return strings.Join(missing, " and ")
 }

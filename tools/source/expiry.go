@@ -60,7 +60,7 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 	}
 	switch at = cmp.Or(client.UnixSeconds(end.At(now)), v.Expiry); {
 	case at == 0 && !r.noExpiry:
-		return 0, problemNoExpiry + "; --expires-in 30d sets an expiry for the records that have none", nil
+		return 0, problemNoExpiry + "; --expires-in 30d, or never for opt-outs, sets an expiry for the records that have none", nil
 	case v.ExpiryMax != 0:
 		at = min(at, v.ExpiryMax)
 	}
