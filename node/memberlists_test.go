@@ -168,3 +168,21 @@ func TestDownloadsOutlastASplitButNotTheirOwnReplacement(t *testing.T) {
 		t.Errorf("%q are said to differ", differing)
 	}
 }
+
+// A node without replicas learns of an emptying late, unless it asks.
+func TestAnExclusionIsEmptyOnEveryNodeAtOnce(t *testing.T) {
+	holders, other := startWithEmptyNode(t, 1)
+	current := Read{Linearizable: true}
+	for range 10 {
+		mustWriteAll(t, holders[0], []fsm.Record{put("ann", "unsub", nextWeek)})
+		if count, err := other.Count(current, []byte("unsub")); count != 1 || err != nil {
+			t.Fatalf("%d members, %v", count, err)
+		}
+		if _, _, err := holders[0].Empty([]byte("unsub")); err != nil {
+			t.Fatal(err)
+		}
+		if empty, err := other.EmptyAmong(current, []byte("ann"), []string{"unsub"}); len(empty) != 1 || err != nil {
+			t.Fatalf("%q are empty, %v", empty, err)
+		}
+	}
+}

@@ -26,10 +26,14 @@ func (rd *Reader) Sizes(r Freshness, titles []string) (map[string]int64, error) 
 func (rd *Reader) EmptyAmong(r Freshness, id []byte, titles []string) ([]string, error) {
 	titles, err := lookUp(rd.ctx, rd, r, func(ctx context.Context, c *core, least floor) (empty []string, _ error) {
 		s := c.holder(c.ShardOf(id), least)
-		if _, err := rd.awaitFresh(ctx, s, r, least.of(s)); err != nil {
+		index, err := rd.awaitFresh(ctx, s, r, least.of(s))
+		if err == nil {
+			err = reachIndex(ctx, s, index) // unlike a lookup, this reads the node's own counts
+		}
+		if err != nil {
 			return nil, err
 		}
-		_, err := stamped(s.Counts(), func(of shards.Counted) {
+		_, err = stamped(s.Counts(), func(of shards.Counted) {
 			empty = slices.DeleteFunc(slices.Clone(titles), func(title string) bool {
 				count, _ := of.Count(rd.Clock.Now(), []byte(title))
 				return count > 0
