@@ -115,6 +115,7 @@ func TestAnExportOfAllMembershipsIsChecked(t *testing.T) {
 	}
 	s.put("news", "30d", "ann", "erased")
 	s.await(http.MethodPost, "/users", `{"ID":"past","segment":"news","expiredSegment":1600000000}`, http.StatusOK, "")
+	s.beginDraft("news", "Accept: */*", "drafted")
 	export().Want(t, 0, "exported 2 memberships")
 	export("--all").Want(t, 0, "exported 3 memberships")
 

@@ -48,6 +48,8 @@ func TestARefusedErasureIsNeitherCopiedNorUndone(t *testing.T) {
 	s.run("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
 	s.awaitCopy()
 	s.run("copied").Want(t, 0, "quarantined")
-	s.wantSyncRefused(`"vip" is as it was`, 2)
-	s.wantDiffering("buyers", "bob", "cy")
+	s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, "2 now")
+	s.run("members", "buyers").Want(t, 0, "bob\ncy\n")
+	s.run("export", "--dsn", s.database).Want(t, 0, "left out")
+	s.run("export", "--dsn", s.database, "--all").Want(t, 1, "has refused writes")
 }

@@ -165,7 +165,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	run("export|--dsn|DSN|--segment|fans", 0, `warning: "fans" is a saved audience[^\n]*\nexported 0 users.*`)
 	run("export|--dsn|DSN|--audience|news AND NOT typo|--no-wait|--allow-empty-exclusions", 0, `[^\n]*bob[^\n]*\nwarning: the segment "typo" has no members\nunchecked: [^\n]*\nexported 1 user.*`)
 	postgres.Execute(t, database, `INSERT INTO users (id, segment, expired_segment) VALUES ('eve', 'stray', 'infinity')`)
-	run("export|--dsn|DSN|--segment|stray|--allow-incomplete", 0, `warning: [^\n]*\nwarning: the list may lack members[^\n]*\nleft out 1 user [^\n]*\nexported 0 users.*`)
+	run("export|--dsn|DSN|--segment|stray", 0, `warning: [^\n]*\nleft out 1 user [^\n]*\nexported 0 users.*`)
 	postgres.Execute(t, database, `DELETE FROM users WHERE id = 'eve'`)
 	run("export|--dsn|DSN|--saved|typo", 1, `[^\n]*nothing was exported.*404.*`)
 	run("changes|--change|left|--allow-incomplete|--format|csv", 0, `id,segment,change,reason,time\ncem,sports,left,removed,\S+\n`)

@@ -72,7 +72,9 @@ func TestListsHonourWritesInQuarantine(t *testing.T) {
 	s.wantSyncRefused("has lost 1 user whom the audience excludes", 1)
 	s.await(http.MethodGet, "/users/ann?consistency=linearizable", "", http.StatusOK, `"segments":[]`)
 	s.wantDiffering("buyers AND NOT optout", "cy")
-	s.wantDiffering("vip", "cy")
+	if got := s.run("members", "vip"); got.Status != 0 || got.Stdout != "cy\n" {
+		t.Errorf("vip has only a surplus row, and its list is %+v", got)
+	}
 	s.AwaitFinding(finding.PostgresDiffers, "")
 	if got := exportedBy(s.run("export", "--dsn", s.database, "--saved", "reachable", "--allow-incomplete"), t); len(got) != 1 || got[0].ID != "cy" {
 		t.Errorf("exported %v, want cy", got)

@@ -40,7 +40,8 @@ func TestWhatLagDoesNotExplainDiffers(t *testing.T) {
 	}{
 		"equal":                      {rows: "a1 a2 o2", memory: "a1 a2 o2", lag: lag{}, listed: "1"},
 		"a removal on its way":       {rows: "a1 a2", memory: "a1", lag: lag{"a": {Removals: 1}}, listed: "1", withheld: 1},
-		"a lost removal":             {rows: "a1 a2 a3", memory: "a1", lag: lag{"a": {Removals: 1, Additions: 9}}, listed: "1", withheld: 2, differing: "a"},
+		"a lost removal":             {rows: "a1 a2 a3", memory: "a1", lag: lag{"a": {Removals: 1, Additions: 9}}, listed: "1", withheld: 2},
+		"a lost removal in the rest": {rows: "a1 a2 a3", memory: "a1 a2", after: "1", lag: lag{}, listed: "2", withheld: 1, differing: "a"},
 		"an opt-out on its way":      {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"o": {Additions: 1}}, listed: "1", withheld: 1},
 		"a lost opt-out":             {rows: "a1 a2", memory: "a1 a2 o2", lag: lag{"a": {Additions: 1}}, listed: "1", withheld: 1, differing: "o"},
 		"an addition on its way":     {rows: "a1", memory: "a1 a2", lag: lag{"a": {Additions: 1}}, listed: "1"},

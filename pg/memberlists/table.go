@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 	"headcount/pg/compare"
 )
 
@@ -27,7 +28,9 @@ type Table struct {
 func NewTable(ctx context.Context, v View, lookups *compare.Lookups) (_ *Table, err error) {
 	t := &Table{view: v, lookups: lookups, horizon: v.horizonAt(v.Now()), tallies: map[string]*tally{}, withheld: map[string]int{}}
 	for title := range v.Sizes {
-		t.tallies[title] = &tally{whole: true}
+		if !draft.OfClient(title) { // its rows are no memberships yet
+			t.tallies[title] = &tally{whole: true}
+		}
 	}
 	t.atStart, err = t.pending(ctx)
 	return t, err
@@ -67,18 +70,30 @@ func (t *Table) Withheld() (rows int) {
 	return rows
 }
 
-// Audit returns an [ErrIncomplete] if the rows that were taken may lack memberships.
-func (t *Table) Audit(ctx context.Context) error {
+// Audit returns an [ErrIncomplete] if the rows that were taken may lack memberships. withExpired says that the caller has used the
+// unconfirmed rows, so that a surplus row is a difference too: an erasure may be lost. replaced reports whether a segment may have
+// been emptied or replaced since the snapshot.
+func (t *Table) Audit(ctx context.Context, withExpired bool, replaced func(ctx context.Context, title string) (bool, error)) error {
 	atEnd, err := t.pending(ctx)
 	if err != nil {
 		return err
 	}
 	for _, title := range slices.Sorted(maps.Keys(t.tallies)) {
-		switch end := atEnd[title]; {
-		case t.withheld[title] > 0 && (end == nil || end.Rewritten):
-			return incomplete(fmt.Sprintf("the segment %q may have been emptied or replaced while it was read: export again", title))
-		case t.tallies[title].differs(t.atStart[title], end):
+		end, found := atEnd[title], t.tallies[title]
+		if found.surplusIsHarmless = !withExpired; found.differs(t.atStart[title], end) {
 			return fmt.Errorf("segment %q: %w", title, ErrDiffers)
+		}
+		if t.withheld[title] == 0 {
+			continue // so its rows are the snapshot's own, whatever has happened since
+		}
+		rewritten := end != nil && end.Rewritten
+		if end == nil { // too much was written meanwhile to count it
+			if rewritten, err = replaced(ctx, title); err != nil {
+				return fmt.Errorf("the rows could not be checked against the cluster: %w", err)
+			}
+		}
+		if rewritten {
+			return incomplete(fmt.Sprintf("the segment %q was emptied or replaced while it was read: export again", title))
 		}
 	}
 	return nil

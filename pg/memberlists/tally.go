@@ -44,6 +44,8 @@ type tally struct {
 	surplus   int64 // have an unexpired row, and are no members
 
 	whole bool // rows counts all of the segment's
+	// surplusIsHarmless says that a row without a membership neither takes a user out of the list, nor can hide a missing row.
+	surplusIsHarmless bool
 }
 
 func (t *tally) note(hasRow, isMember, isSurplus bool) {
@@ -70,7 +72,7 @@ func (t *tally) differs(atStart, atEnd *audience.Pending) bool {
 		return false
 	}
 	tooFew := t.whole && t.confirmed+atEnd.Additions < atEnd.Members
-	return tooFew || t.missing > atEnd.Additions || t.surplus > atEnd.Removals
+	return tooFew || t.missing > atEnd.Additions || t.surplus > atEnd.Removals && !t.surplusIsHarmless
 }
 
 // figuresOf returns an element of a result of [Auditor.Pending], or nil.
@@ -122,9 +124,13 @@ func (s *selection) differing(atEnd []audience.Pending) (titles []string) {
 const countedRowsMax = 2_000_000
 
 // completeTallies marks the tallies of the cover as whole. A list that began after an ID first counts the rows before it, and
-// takes them for confirmed. So the last of a series of pages finds out what a download would.
+// takes them for confirmed. So the last of a series of pages finds out what a download would, provided that every page has
+// refused surplus rows.
 func (s *selection) completeTallies(ctx context.Context) error {
-	cover := s.cover()
+	cover, excluded := s.cover(), s.Expr.Excluded()
+	for i, title := range s.Expr.Titles {
+		s.tallies[i].surplusIsHarmless = s.After == "" && !slices.Contains(excluded, title)
+	}
 	if s.After != "" && s.rowsOf(cover) > countedRowsMax {
 		return nil
 	}

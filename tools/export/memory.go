@@ -72,12 +72,21 @@ func (m *memory) noteCursors(incarnation string, progress pglayout.Progress) {
 	}
 }
 
-func (m *memory) Pending(ctx context.Context, titles []string, horizon int64, _ int) (all []audience.Pending, _ error) {
-	since := m.cursors
-	if since == nil {
-		since = m.copied
+// snapshot returns the latest version that the snapshot is known to include.
+func (m *memory) snapshot() client.Version {
+	if len(m.cursors) == 0 {
+		return m.copied
 	}
-	figures, err := m.headcount.PendingSince(ctx, titles, since, client.UnixSeconds(horizon))
+	return m.cursors
+}
+
+func (m *memory) replacedSinceSnapshot(ctx context.Context, title string) (bool, error) {
+	replaced, _, err := m.headcount.ReplacedSince(ctx, client.Quote(title), m.snapshot())
+	return replaced, err
+}
+
+func (m *memory) Pending(ctx context.Context, titles []string, horizon int64, _ int) (all []audience.Pending, _ error) {
+	figures, err := m.headcount.PendingSince(ctx, titles, m.snapshot(), client.UnixSeconds(horizon))
 	if err != nil || len(figures) < len(titles) {
 		return nil, err
 	}

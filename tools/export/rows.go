@@ -162,7 +162,7 @@ func (x *exporter) eachCheckedRow(ctx context.Context, tx pgx.Tx, take func(comp
 		return err
 	}
 	x.memory.Withheld(table.Withheld())
-	return table.Audit(ctx)
+	return table.Audit(ctx, x.All, x.memory.replacedSinceSnapshot)
 }
 
 // eachRow reads the table in the order of its IDs and titles.
