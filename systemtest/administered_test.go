@@ -181,7 +181,9 @@ func TestANodeKeepsToItsSmallestNumberOfConnections(t *testing.T) {
 	workload.WriteMany(t, a.Nodes[0], "u", 500, workload.Model{})
 	sqlOpen := `SELECT count(*) FROM pg_stat_activity WHERE usename = '` + a.role + `'`
 	a.awaitNumber(sqlOpen+` AND wait_event = 'relation'`, 3)
-	a.awaitList(a.Nodes[0], 200, "ann")
+	harness.Eventually(t, 20*time.Second, "a list that does not wait for the copy", func() error {
+		return harness.WantReply("GET", a.Nodes[0].Base+"/segments/vip/users?consistency=local", "", 200, "ann")
+	})
 	if open := postgres.Number(t, a.owner, sqlOpen); open > 10 {
 		t.Errorf("%d connections are open", open)
 	}

@@ -111,7 +111,7 @@ func TestLookingBackWaitsForErasures(t *testing.T) {
 	execute(`BEGIN; SELECT FROM headcount_cursor FOR UPDATE`) // stops the copy
 	run("put eve a").Want(t, 0, "created")
 	run("changes --newest").Want(t, 0, "ann")
-	run("rm ann").Want(t, 0, "erased")
+	run("rm ann --suppress none").Want(t, 0, "erased")
 	response, err := http.Get(n.Base + "/changes?order=newest")
 	if err != nil {
 		t.Fatal(err)

@@ -42,8 +42,8 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 	for _, together := range [][]command{
 		{
 			{"put u9 f", 0, "created"},
-			{"rm u3", 0, "erased"},
-			{"erase " + harness.WriteInput(t, "leavers.csv", "id\nu8\n"), 0, "erased 1 user"},
+			{"rm u3 --suppress none", 0, "erased"},
+			{"erase --suppress none " + harness.WriteInput(t, "leavers.csv", "id\nu8\n"), 0, "erased 1 user"},
 			{"unsuppress u7", 0, "was not suppressed"},
 			{"empty d", 0, "emptied"},
 			{"replace g e", 0, "replaced"},
