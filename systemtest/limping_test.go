@@ -119,7 +119,7 @@ func TestLimpingLeaderOfAnotherShardSlowsNoRead(t *testing.T) {
 			t.Fatalf("one of %v holds both shards", askers)
 		}
 		return func(number int) harness.Request {
-			paths := []string{fmt.Sprint("/users/u-", number%users), "/audience/count?q=" + audience, "/segments"}
+			paths := []string{fmt.Sprint("/users/u-", number%users, "?consistency=local"), "/audience/count?q=" + audience, "/segments"}
 			n := c.ByID(askers[number/len(paths)%len(askers)])
 			return harness.Request{Method: http.MethodGet, URL: n.Base + paths[number%len(paths)]}
 		}
