@@ -20,7 +20,7 @@ const retryPause = 5 * time.Millisecond
 // to come back, but for no longer than fillDelay.
 const (
 	crowdMin  = 4
-	fillDelay = time.Millisecond
+	fillDelay = 2 * time.Millisecond
 )
 
 // readRounds finds the index that this node's machine must reach before it answers a
