@@ -31,7 +31,7 @@ jobs:
     # .ci/run wants root on Debian. The tests of faults make network namespaces and mount loop devices,
     # which appear in the host's /dev.
     container:
-      image: golang:1.26
+      image: golang:1.27
       options: --privileged --init
       volumes:
         - /dev:/dev

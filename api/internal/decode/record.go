@@ -2,7 +2,7 @@
 // requests, and the names and numbers of URLs. A text is understood exactly, or refused with a [Fault] that names
 // the byte. Escapes in JSON are replaced in place, so a text can be read once only, and what is returned aliases it.
 //
-// The scanner is written by hand, because every write passes through it. On github.com/go-json-experiment/json/jsontext, a record
+// The scanner is written by hand, because every write passes through it. On encoding/json/jsontext, a record
 // takes 0.29 µs in place of 0.16, and page views in bulk cost the nodes about a tenth more processor time, where 5% is the
 // limit. Calling that library for the tokens alone takes as long as this package takes for the whole record.
 package decode
