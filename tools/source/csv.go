@@ -61,6 +61,7 @@ type csvRows struct {
 	unread []byte // in buffer
 	err    error  // of from
 	line   int    // at which unread begins
+	stream bool   // from may be silent for long after a row
 
 	delimiter []byte
 	verbatim  bool    // a quote may be part of a name, and so may a backslash where nothing tells otherwise
@@ -73,7 +74,7 @@ type csvRows struct {
 
 func (f *File) newCSVRows(text io.Reader, delimiter rune) *csvRows {
 	return &csvRows{
-		from: text, line: 1, delimiter: []byte(string(delimiter)), verbatim: f.Verbatim,
+		from: text, line: 1, delimiter: []byte(string(delimiter)), verbatim: f.Verbatim, stream: f.Stream,
 		detecting: f.Escapes == AnyEscapes, styles: f.Escapes.styles(),
 	}
 }
@@ -130,8 +131,13 @@ func (c *csvRows) parse(s style) error {
 	}
 }
 
-// fill reads up to another line end at least.
+// fill reads up to another line end at least. Each call has the row parsed anew, so it doubles what there is of a row
+// with many lines, unless that could wait for a stream.
 func (c *csvRows) fill() {
+	enough, hasLine := 2*len(c.unread), false
+	if c.stream {
+		enough = 0
+	}
 	for c.err == nil && len(c.unread) <= recordBytesMax {
 		if len(c.unread) == cap(c.unread) {
 			if size := max(2*len(c.unread), headBytes); size > len(c.buffer) {
@@ -142,7 +148,9 @@ func (c *csvRows) fill() {
 		room := c.unread[len(c.unread):cap(c.unread)]
 		var n int
 		n, c.err = c.from.Read(room)
-		if c.unread = c.unread[:len(c.unread)+n]; bytes.IndexByte(room[:n], '\n') >= 0 {
+		c.unread = c.unread[:len(c.unread)+n]
+		hasLine = hasLine || bytes.IndexByte(room[:n], '\n') >= 0
+		if hasLine && len(c.unread) >= enough {
 			return
 		}
 	}
@@ -151,6 +159,7 @@ func (c *csvRows) fill() {
 // judge returns why a row cannot be read. A misplaced quote in a column that is not read is no reason, as long as the
 // row has all its fields.
 func (c *csvRows) judge(row *cut, line int) (problem string, err error) {
+	isComplete := c.header != nil && len(withoutSurplus(row.fields, len(c.header.names))) == len(c.header.names)
 	for i, flaws := range row.flaws {
 		unclosed := row.unclosed && i == len(row.flaws)-1
 		switch broken := unclosed || flaws&afterQuote != 0; {
@@ -162,7 +171,7 @@ func (c *csvRows) judge(row *cut, line int) (problem string, err error) {
 			if broken {
 				problem = "a quote is misplaced"
 			}
-		case !c.header.reads(i) && len(withoutSurplus(row.fields, len(c.header.names))) == len(c.header.names):
+		case isComplete && !c.header.reads(i):
 		case broken:
 			problem = fmt.Sprintf("field %d continues after its closing quote: double the quotes within it", i+1)
 		case flaws&bareQuote != 0 && c.header.reads(i) && !c.verbatim:

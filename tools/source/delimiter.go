@@ -1,7 +1,6 @@
 package source
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -27,7 +26,7 @@ func (f *File) delimiters(format Format) []rune {
 func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 	best, why := header{at: nowhere}, error(nil)
 	for i, delimiter := range f.delimiters(format) {
-		h, err := f.findHeader(f.newRows(bytes.NewReader(head), format, delimiter))
+		h, err := f.findHeader(f.newRows(readHead(head), format, delimiter))
 		if err == nil {
 			delimiter, h = f.withoutPadding(head, format, delimiter, h)
 			return delimiter, h, nil
@@ -46,7 +45,7 @@ func (f *File) withoutPadding(head []byte, format Format, delimiter rune, h head
 		if len(h.names) > 1 || strings.Trim(h.names[0], string(other)) == h.names[0] {
 			continue
 		}
-		if padded, err := f.findHeader(f.newRows(bytes.NewReader(head), format, other)); err == nil {
+		if padded, err := f.findHeader(f.newRows(readHead(head), format, other)); err == nil {
 			return other, padded
 		}
 	}

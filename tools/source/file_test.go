@@ -28,8 +28,8 @@ func utf16With(order binary.AppendByteOrder, text string) string {
 
 func gzipped(text string) string {
 	var b bytes.Buffer
-	w := gzip.NewWriter(&b)
-	_, _ = w.Write([]byte(text)) // into memory
+	w, _ := gzip.NewWriterLevel(&b, gzip.BestCompression) // the level is valid
+	_, _ = w.Write([]byte(text))                          // into memory
 	_ = w.Close()
 	return b.String()
 }

@@ -52,7 +52,7 @@ func (f *File) findHeader(from rows) (best header, err error) {
 	fullest := header{} // of the rows above
 	for skip := 1; skip <= headerRowsMax; skip++ {
 		r, err := from.next()
-		if err == io.EOF {
+		if err == io.EOF || errors.Is(err, errHeadEnds) && best.names != nil {
 			break
 		}
 		if err != nil {

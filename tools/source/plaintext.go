@@ -3,16 +3,12 @@ package source
 import (
 	"bufio"
 	"bytes"
-	"compress/gzip"
 	"fmt"
 	"io"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
 )
-
-// headBytes is how much of a file tells what is in it: its kind, its header and its line ends.
-const headBytes = 64 << 10
 
 // otherKinds are the first bytes of files that hold no text, and what to do with them.
 var otherKinds = []struct{ begin, what string }{
@@ -29,19 +25,13 @@ var otherKinds = []struct{ begin, what string }{
 // a newline. Gzip is unpacked. [File.headOf] returns at once afterwards. halved says that
 // U+FFFD may stand for half a character.
 func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err error) {
-	packed := bufio.NewReaderSize(from, 4*headBytes)             // each read costs a goroutine: see [untilDone]
-	if begin, _ := packed.Peek(2); string(begin) == "\x1f\x8b" { // a short file is no error
-		unpacked, err := gzip.NewReader(packed)
+	packed := bufio.NewReaderSize(from, 4*headBytes)                         // each read costs a goroutine: see [untilDone]
+	if begin, _ := packed.Peek(len(gzipMagic)); string(begin) == gzipMagic { // a short file is no error
+		unpacked, err := f.gunzip(packed)
 		if err != nil {
-			return nil, false, fmt.Errorf("unpacking gzip: %w", err)
+			return nil, false, err
 		}
-		packed = bufio.NewReader(reader(func(p []byte) (int, error) {
-			n, err := unpacked.Read(p)
-			if err != nil && err != io.EOF {
-				err = fmt.Errorf("unpacking gzip: %w: is the file complete?", err)
-			}
-			return n, err
-		}))
+		packed = bufio.NewReader(unpacked)
 	}
 	begin, _ := packed.Peek(min(packed.Buffered(), 8))
 	if !f.Stream {
@@ -53,7 +43,7 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 		}
 	}
 	halved = bytes.HasPrefix(begin, []byte("\xff\xfe")) || bytes.HasPrefix(begin, []byte("\xfe\xff"))
-	text = bufio.NewReaderSize(transform.NewReader(packed, unicode.BOMOverride(transform.Nop)), headBytes)
+	text = bufio.NewReaderSize(transform.NewReader(packed, unicode.BOMOverride(transform.Nop)), headBytesMax)
 	head, err := f.headOf(text)
 	if err != nil && err != io.EOF {
 		return nil, false, err
@@ -71,21 +61,7 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 				}
 			}
 			return n, err
-		}), headBytes)
+		}), headBytesMax)
 	}
 	return text, halved, nil
-}
-
-// headOf returns the first headBytes of a text. Of a stream, which may be silent for long, it returns the lines that have come.
-func (f *File) headOf(text *bufio.Reader) ([]byte, error) {
-	for size := 1; f.Stream && size < headBytes; size = text.Buffered() + 1 {
-		_, err := text.Peek(size)
-		head, _ := text.Peek(text.Buffered())
-		if end := bytes.LastIndexByte(head, '\n'); err != nil {
-			return head, err
-		} else if len(bytes.TrimSpace(head[:end+1])) > 0 {
-			return head[:end+1], nil
-		}
-	}
-	return text.Peek(headBytes)
 }

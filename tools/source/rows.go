@@ -85,16 +85,9 @@ func (f *File) rowsBelow(h header, text io.Reader, format Format, delimiter rune
 	return from, nil
 }
 
-// errHeadEnds keeps the last row of a head from being taken for a whole one.
-var errHeadEnds = errors.New("the head of the file ends")
-
 // sample returns the rows of data in the head of a file. It goes on where the values of a row are in doubt.
 func (f *File) sample(head []byte, h header, format Format, delimiter rune) (rows, error) {
-	var text io.Reader = bytes.NewReader(head)
-	if len(head) == headBytes {
-		text = io.MultiReader(text, reader(func([]byte) (int, error) { return 0, errHeadEnds }))
-	}
-	from, err := f.rowsBelow(h, text, format, delimiter)
+	from, err := f.rowsBelow(h, readHead(head), format, delimiter)
 	if csv, ok := from.(*csvRows); ok {
 		csv.sampling = true
 	}
