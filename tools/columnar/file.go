@@ -14,6 +14,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/parquet-go/parquet-go"
@@ -28,13 +29,16 @@ const (
 
 var errEncrypted = errors.New("the Parquet file is encrypted: write it without encryption")
 
-// File is a Parquet file whose footer has been read.
+// File is a Parquet file whose footer has been read. It and its [Rows] are for one goroutine at a time.
 type File struct {
 	from    io.ReaderAt
 	size    int64
 	columns []*parquet.Column // at the top of the schema
 	groups  []format.RowGroup
+	names   []string // of columns
 	rows    int64
+
+	inflated int64 // see [File.inflate]
 
 	elements   []*format.SchemaElement // of the leaves
 	arrowTimes func() (map[string]reading, error)
@@ -53,6 +57,9 @@ func Open(from io.ReaderAt, size int64) (_ *File, err error) {
 	}
 	footer := file.Metadata()
 	f := &File{from: from, size: size, columns: file.Root().Columns(), groups: footer.RowGroups}
+	for _, c := range f.columns {
+		f.names = append(f.names, c.Name())
+	}
 	for i := 1; i < len(footer.Schema); i++ {
 		if e := &footer.Schema[i]; e.Type.Valid {
 			f.elements = append(f.elements, e)
@@ -70,6 +77,9 @@ func Open(from io.ReaderAt, size int64) (_ *File, err error) {
 	if f.rows != footer.NumRows && footer.NumRows != 0 { // early versions of parquet-rs wrote 0
 		return nil, damaged(fmt.Errorf("it claims %d rows, and its row groups have %d", footer.NumRows, f.rows))
 	}
+	if err := f.checkRows(); err != nil {
+		return nil, err
+	}
 	return f, nil
 }
 
@@ -86,14 +96,8 @@ func leaves(c *parquet.Column) (all []*parquet.Column) {
 // NumRows returns the number of rows.
 func (f *File) NumRows() int64 { return f.rows }
 
-// Names returns the names of the columns.
-func (f *File) Names() []string {
-	names := make([]string, len(f.columns))
-	for i, c := range f.columns {
-		names[i] = c.Name()
-	}
-	return names
-}
+// Names returns the names of the columns. The caller must not change them.
+func (f *File) Names() []string { return slices.Clip(f.names) }
 
 func damaged(err error) error {
 	if errors.Is(err, io.EOF) { // callers take that for the end of the rows

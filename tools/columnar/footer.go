@@ -32,8 +32,10 @@ func checkFooter(from io.ReaderAt, size int64) error {
 		return errEncrypted
 	case magic != Magic:
 		return errors.New("it begins like a Parquet file, and does not end like one: is the file complete?")
-	case length > min(size-trailerBytes, footerBytesMax):
+	case length > size-trailerBytes:
 		return damaged(fmt.Errorf("its footer claims %d bytes", length))
+	case length > footerBytesMax:
+		return fmt.Errorf("its footer has more than %d MiB: write the file with fewer columns, or with larger row groups", footerBytesMax>>20)
 	}
 	encoded := make([]byte, length)
 	if _, err := from.ReadAt(encoded, size-trailerBytes-length); err != nil {

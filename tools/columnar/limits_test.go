@@ -14,6 +14,8 @@ import (
 	"github.com/parquet-go/parquet-go/deprecated"
 	"github.com/parquet-go/parquet-go/encoding/thrift"
 	"github.com/parquet-go/parquet-go/format"
+
+	"headcount/tools/columnar"
 )
 
 // twoDeltas encodes first and first+delta in DELTA_BINARY_PACKED.
@@ -125,5 +127,67 @@ func TestIntegersMeanWhatArrowsSchemaSays(t *testing.T) {
 		schema := slices.Clone(sound)
 		schema[i] ^= 0x7f
 		_ = readBounded(t, "schema", bytes.Replace(whole, []byte(arrowSchema), base64.StdEncoding.AppendEncode(nil, schema), 1)) // some does no harm
+	}
+}
+
+func TestRowsAreBoundedByTheSizeOfTheFile(t *testing.T) {
+	small := onePage{parquet.Int(32), 0, format.Plain, twoNumbers, 8, 2}.file(t)
+	large := onePage{parquet.Int(32), 0, format.Plain, twoNumbers + strings.Repeat(" ", 20_000), 8, 2}.file(t)
+	for _, c := range []struct {
+		file    []byte
+		rows    int64
+		refused bool
+	}{{small, 100e6, false}, {small, 100e6 + 1, true}, {large, 200e6, false}, {large, 220e6, true}} {
+		file := changed(t, c.file, func(footer *format.FileMetaData, _ *format.ColumnMetaData) {
+			footer.NumRows, footer.RowGroups[0].NumRows = c.rows, c.rows
+		})
+		_, err := columnar.Open(bytes.NewReader(file), int64(len(file)))
+		if (err != nil) != c.refused || c.refused && !strings.Contains(err.Error(), "10000 rows for each byte") {
+			t.Errorf("%d rows in %d bytes: %v", c.rows, len(file), err)
+		}
+	}
+}
+
+func TestInflationIsBoundedByTheSizeOfTheFile(t *testing.T) {
+	long := map[string]any{"a": strings.Repeat("x", 1<<19)}
+	dictionary := write(t, parquet.Group{"a": parquet.Encoded(parquet.String(), &parquet.RLEDictionary)},
+		slices.Repeat([]map[string]any{long}, 16), parquet.Compression(&parquet.Zstd), parquet.DataPageStatistics(false), parquet.SkipPageBounds("a"))
+
+	padded := append([]byte(twoNumbers), make([]byte, 4<<20-len(twoNumbers))...)
+	packed, err := parquet.Zstd.Encode(nil, padded)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pages := onePage{parquet.Int(32), format.Zstd, format.Plain, string(packed), int32(len(padded)), 2}.file(t)
+
+	// Each row group has 8 MiB of cells in the first file, and a page of 4 MiB in the second.
+	for _, c := range []struct {
+		file   []byte
+		groups int
+		want   string
+	}{
+		{dictionary, 2, "<nil>"},
+		{dictionary, 33, "inflates to more than 10000 times"},
+		{pages, 2, "<nil>"},
+		{pages, 70, "inflates to more than 10000 times"},
+	} {
+		_, err := readAll(changed(t, c.file, func(footer *format.FileMetaData, column *format.ColumnMetaData) {
+			column.Statistics = format.Statistics{}
+			footer.NumRows, footer.RowGroups = int64(c.groups)*footer.NumRows, slices.Repeat(footer.RowGroups, c.groups)
+		}))
+		if !strings.Contains(fmt.Sprint(err), c.want) {
+			t.Errorf("%d row groups: %v, want %s", c.groups, err, c.want)
+		}
+	}
+}
+
+func TestNamesAreNotMadeForEachCall(t *testing.T) {
+	file := onePage{parquet.Int(32), 0, format.Plain, twoNumbers, 8, 2}.file(t)
+	table, err := columnar.Open(bytes.NewReader(file), int64(len(file)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if first, second := table.Names(), table.Names(); &first[0] != &second[0] {
+		t.Error("a caller that asks once for each column does quadratic work")
 	}
 }

@@ -26,6 +26,7 @@ const (
 // pages reads the pages of one column, in one row group after another.
 type pages struct {
 	column
+	file       *File
 	page       // the current one
 	chunk      *format.ColumnMetaData
 	from       *bufio.Reader
@@ -49,8 +50,8 @@ func (b *buffer) take(size int) []byte {
 }
 
 // open goes to the beginning of a row group.
-func (p *pages) open(f *File, group *format.RowGroup) error {
-	chunk := &group.Columns[p.leaf.Index()].MetaData
+func (p *pages) open(group *format.RowGroup) error {
+	f, chunk := p.file, &group.Columns[p.leaf.Index()].MetaData
 	if want := f.elements[p.leaf.Index()].Type.V; chunk.Type != want {
 		return damaged(fmt.Errorf("a column of %s is stored as %s", want, chunk.Type))
 	}
@@ -117,6 +118,9 @@ func (p *pages) read() (*format.PageHeader, []byte, error) {
 		return nil, nil, errors.New("a page is larger than its column")
 	case max(size, unpacked) > pageBytesMax:
 		return nil, nil, errPageTooLarge
+	}
+	if err := p.file.inflate(max(size, unpacked)); err != nil {
+		return nil, nil, err
 	}
 	stored := p.stored.take(int(size))
 	if _, err := io.ReadFull(p.from, stored); err != nil {

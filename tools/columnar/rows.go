@@ -40,7 +40,7 @@ func (f *File) Rows(columns []int, skip int64) (_ *Rows, err error) {
 		if err != nil {
 			return nil, err
 		}
-		r.columns = append(r.columns, pages{column: c})
+		r.columns = append(r.columns, pages{column: c, file: f})
 		r.cells = append(r.cells, Cell{Kind: c.kind, IsList: c.leaf.MaxRepetitionLevel() > 0})
 	}
 	for ; r.group < len(f.groups) && f.groups[r.group].NumRows <= r.skip; r.group++ {
@@ -72,7 +72,7 @@ func (r *Rows) read() error {
 		}
 		r.left = r.file.groups[r.group].NumRows
 		for i := 0; i < len(r.columns) && r.left > 0; i++ {
-			if err := r.columns[i].open(r.file, &r.file.groups[r.group]); err != nil {
+			if err := r.columns[i].open(&r.file.groups[r.group]); err != nil {
 				return err
 			}
 		}
@@ -93,7 +93,7 @@ func (p *pages) row(cell *Cell, isLast bool) error {
 		if p.entry == p.entries {
 			switch err := p.turn(); {
 			case err == io.EOF && size > 0 && isLast:
-				return nil
+				return p.countCell(size)
 			case err == io.EOF:
 				return damaged(errors.New("it has fewer rows than its row group"))
 			case err != nil:
@@ -104,7 +104,7 @@ func (p *pages) row(cell *Cell, isLast bool) error {
 		case begins && size > 0 && isLast:
 			return damaged(errors.New("it has more rows than its row group"))
 		case begins && size > 0:
-			return nil
+			return p.countCell(size)
 		case !begins && size == 0:
 			return damaged(errors.New("it begins in the middle of a list"))
 		}
@@ -119,6 +119,8 @@ func (p *pages) row(cell *Cell, isLast bool) error {
 	}
 	return errCellTooLarge
 }
+
+func (p *pages) countCell(size int) error { return p.file.inflate(int64(max(size-cellBytesFree, 0))) }
 
 // appendValue adds the next value of the page to a cell, and returns its size.
 func (p *pages) appendValue(cell *Cell) (size int, err error) {

@@ -38,6 +38,9 @@ func tableKind(name string) string {
 	return ""
 }
 
+// isOrdinary reports whether what has this name is read like any other file or folder.
+func isOrdinary(name string) bool { return tableKind(name) == "" && !isMarker(name) && !isHidden(name) }
+
 // Partition is a column whose value, for all files in a folder, is in the folder's name: segment=sports.
 type Partition struct {
 	Column string

@@ -3,6 +3,7 @@ package parts
 import (
 	"archive/zip"
 	"bufio"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/binary"
@@ -162,11 +163,25 @@ func nameOf(f *zip.File) string {
 // splitPath also splits at backslashes, which PowerShell writes.
 func splitPath(name string) []string { return strings.Split(strings.ReplaceAll(name, `\`, "/"), "/") }
 
+// comparePaths orders paths by their names, as [splitPath] gives them. It looks no further than their first difference.
+func comparePaths(a, b string) int {
+	rank := func(c byte) int {
+		if c == '/' || c == '\\' {
+			return -1
+		}
+		return int(c)
+	}
+	for i := range min(len(a), len(b)) {
+		if order := cmp.Compare(rank(a[i]), rank(b[i])); order != 0 {
+			return order
+		}
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
 func (l *lister) wantedIn(archive string, all []*zip.File) (files []*zip.File, err error) {
 	// By the names as they are written: state files count records in this order.
-	slices.SortStableFunc(all, func(a, b *zip.File) int {
-		return slices.Compare(splitPath(a.Name), splitPath(b.Name))
-	})
+	slices.SortStableFunc(all, func(a, b *zip.File) int { return comparePaths(a.Name, b.Name) })
 	for _, f := range all {
 		f.Name = strings.Join(splitPath(nameOf(f)), "/")
 		if f.Name == contentTypes || f.Name == "mimetype" {
@@ -174,7 +189,7 @@ func (l *lister) wantedIn(archive string, all []*zip.File) (files []*zip.File, e
 		}
 		wanted, names := !strings.HasSuffix(f.Name, "/"), strings.Split(f.Name, "/")
 		for i := 0; wanted && i < len(names); i++ {
-			if names[i] != "." && names[i] != ".." {
+			if names[i] != "." && names[i] != ".." && !isOrdinary(names[i]) { // a path for each folder would take quadratic time
 				wanted, err = l.wants(names[i], archive+": "+shown(strings.Join(names[:i+1], "/")))
 			}
 		}

@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -180,5 +181,16 @@ func TestASplitArchiveIsReadIfItHasOnePart(t *testing.T) {
 		if _, err := listArchive(t, part); err == nil || !strings.Contains(err.Error(), "part of a split zip archive") {
 			t.Errorf("%s of two parts: %v", what, err)
 		}
+	}
+}
+
+func TestDeepFoldersTakeLinearWork(t *testing.T) {
+	archive := zipped(t, "", deflated(t, strings.Repeat("a/", 20_000)+"f.csv", []byte("id\nu1\n")))
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	_, err := listArchive(t, archive)
+	runtime.ReadMemStats(&after)
+	if allocated := after.TotalAlloc - before.TotalAlloc; err != nil || allocated > 40<<20 {
+		t.Errorf("%v, and %d bytes were allocated for an archive of %d", err, allocated, len(archive))
 	}
 }
