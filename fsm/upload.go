@@ -20,7 +20,7 @@ import (
 
 // Bounds of the targets, with the outdated ones.
 const (
-	targetsMax    = 1 << 18 // of one upload
+	targetsMax    = upload.TargetsMax // of one upload
 	allTargetsMax = 1 << 20
 	targetBytes   = 512 // about the most that one target takes of Go's heap
 )

@@ -22,7 +22,7 @@ func (m *Machine) UploadProgress(id upload.ID, title string) upload.Progress {
 	if t.stage == upload.Open && st.drafts[string(t.draft)] && !st.isWithinLimit([]byte(title)) {
 		t.stage = upload.NoRoom
 	}
-	return upload.Progress{Tally: up.tally, Stage: cmp.Or(t.stage, upload.Unnamed)}
+	return upload.Progress{Tally: up.tally, Stage: cmp.Or(t.stage, upload.Unnamed), IsFull: len(up.targets) >= targetsMax}
 }
 
 // Uploads returns the IDs of the uploads that are open in this shard, in the order in which they began here.

@@ -292,6 +292,21 @@ func TestDraftsOfUploadsLeaveRoomForOtherSegments(t *testing.T) {
 	}
 }
 
+func TestAnUploadTellsWhenItCanNameNoMoreSegments(t *testing.T) {
+	const id = upload.ID(3)
+	s := newShard(t)
+	records := []fsm.Record{beginUpload(id, 1)}
+	for i := range upload.TargetsMax - 1 {
+		records = append(records, addTarget(id, numbered("s", i)))
+	}
+	s.write(noon, records...)
+	before := s.UploadProgress(id, "last")
+	s.wantStatuses(s.write(noon, addTarget(id, "last"), addTarget(id, "surplus")), fsm.Unchanged, fsm.SegmentsFull)
+	if after := s.UploadProgress(id, "last"); before.IsFull || !after.IsFull {
+		t.Errorf("full before the last segment: %t, and after it: %t", before.IsFull, after.IsFull)
+	}
+}
+
 func TestASegmentHasFewDrafts(t *testing.T) {
 	s := newShard(t)
 	for i := range uint64(17) {

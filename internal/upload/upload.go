@@ -15,6 +15,9 @@ const (
 	LeaseMax     = 24 * 60 * 60
 )
 
+// TargetsMax bounds the segments that one upload names, with those that others empty or replace while it is open.
+const TargetsMax = 1 << 18
+
 // ID names an upload. It is random, so a restored cluster never gives one out again. It is never 0.
 type ID uint64
 
@@ -67,7 +70,8 @@ const (
 // Progress is what shards know of an upload, and of one segment.
 type Progress struct {
 	Tally
-	Stage Stage
+	Stage  Stage
+	IsFull bool `json:",omitempty"` // the upload has [TargetsMax] targets
 }
 
 // Add merges the progress of another shard into p.
@@ -77,4 +81,5 @@ func (p *Progress) Add(other Progress) {
 	p.Removals += other.Removals
 	p.Erasures += other.Erasures
 	p.Stage = max(p.Stage, other.Stage)
+	p.IsFull = p.IsFull || other.IsFull
 }
