@@ -94,9 +94,9 @@ cluster:
   # when none of that shard's replicas answers. After that, it answers counts with 503.
   mirror_age_max: 1m
 
-# One entry for each node. A node listens on these addresses and the other nodes connect to
-# them, so each must name a specific host; 0.0.0.0 is refused. Unless security.peer_tls is
-# on, keep the peer and gossip ports on a private network.
+# One entry for each node, at most 64. A node listens on these addresses and the other nodes
+# connect to them, so each must name a specific host; 0.0.0.0 is refused. Unless
+# security.peer_tls is on, keep the peer and gossip ports on a private network.
 nodes:
   - id: n1                  # 1 to 64 characters from a-z A-Z 0-9 . _ -
     http: 127.0.0.1:8000    # requests from clients

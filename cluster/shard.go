@@ -1,11 +1,15 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
 
-// The bounds of a cluster. A version names every shard in one HTTP header, and every node reports to every other.
+	"headcount/internal/config"
+)
+
+// The bounds of a cluster. A version names every shard in one HTTP header.
 const (
 	ShardsMax = 64
-	NodesMax  = 64
+	NodesMax  = config.NodesMax
 )
 
 // Shard says where a shard is, and where it is going. Its slices are never written.

@@ -89,10 +89,6 @@ func finishWebhook(w *Webhook) {
 
 func (r *reader) webhookRules(hooks []Webhook) {
 	const list = "changes.webhooks"
-	if len(hooks) > webhooksMax {
-		r.refuse(r.lines[list], list, "has %d entries: keep at most %d, and let other receivers read GET /changes", len(hooks), webhooksMax)
-		return
-	}
 	for i, w := range hooks {
 		if w.Name == "" {
 			continue // it was refused
@@ -143,7 +139,7 @@ func parseSegments(node *yaml.Node) (titles []string, _ error) {
 	if node.Kind == yaml.ScalarNode && strings.EqualFold(node.Value, "all") {
 		return nil, nil
 	}
-	if node.Decode(&titles) != nil || len(titles) == 0 {
+	if !decodeList(node, &titles) || len(titles) == 0 {
 		return nil, errors.New("names no segment: write " + segmentsAdvice)
 	}
 	for _, title := range titles {

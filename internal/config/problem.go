@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// problemsMax bounds how many problems one error names. The rest is counted.
+// problemsMax bounds how many problems one error names. The reader stops at the next.
 const problemsMax = 100
 
 // Problem is one thing wrong in a cluster file. It reads, on one line,
@@ -35,11 +35,11 @@ func joined(problems []*Problem) error {
 	for _, p := range named {
 		errs = append(errs, p)
 	}
-	if more := len(problems) - len(named); more > 0 {
+	if len(problems) > len(named) {
 		last := named[len(named)-1]
 		errs = append(errs, &Problem{
 			File: last.File, Line: last.Line,
-			What: fmt.Sprintf("and %d more problems from here on: fix those above first", more),
+			What: "and more problems: fix those above first",
 		})
 	}
 	return errors.Join(errs...)

@@ -71,8 +71,11 @@ func parseTokens(name string, data []byte) (more []access.Token, _ []*Problem) {
 	return more, r.problems
 }
 
+// tokensMax is about as many as fit into a file.
+const tokensMax = 10_000
+
 func tokens(target *[]access.Token) key {
-	return list("tokens", target, func(t *access.Token) []key {
+	return list("tokens", target, tokensMax, func(t *access.Token) []key {
 		return []key{
 			text("name", &t.Name, checkName).required("what the log is to call it"),
 			words("roles", &t.Roles, parseRoles).required("some of [read, write, members, monitor, operate]"),

@@ -234,11 +234,55 @@ func TestAllProblemsAtOnceByLine(t *testing.T) {
 	}
 }
 
-func TestManyProblemsAreCounted(t *testing.T) {
+func TestOnlyTheFirstProblemsAreNamed(t *testing.T) {
 	found := problems(t, oneNode+strings.Repeat("x: 1\n", 1000))
 	last := found[len(found)-1].What
-	if len(found) != 101 || last != "and 900 more problems from here on: fix those above first" {
+	if len(found) != 101 || last != "and more problems: fix those above first" {
 		t.Errorf("%d problems, the last: %s", len(found), last)
+	}
+}
+
+func TestListsHaveLimits(t *testing.T) {
+	nodes := func(n int) (text string) {
+		for i := range n {
+			text += fmt.Sprintf("- {id: n%[1]d, http: 'h%[1]d:1', peer: 'h%[1]d:2', gossip: 'h%[1]d:3'}\n", i)
+		}
+		return "nodes:\n" + text
+	}
+	headers := func(n int) (text string) {
+		for i := range n {
+			text += fmt.Sprintf("X-%d: a, ", i)
+		}
+		return oneNode + "changes: {webhooks: [{name: crm, url: 'https://crm/', secret_file: s, segments: all, headers: {" + text + "}}]}"
+	}
+	for _, text := range []string{nodes(64), headers(100)} {
+		if _, err := config.Parse("cluster.yml", []byte(text)); err != nil {
+			t.Error(err)
+		}
+	}
+	for want, text := range map[string]string{
+		"has 65 entries: keep at most 64":       nodes(65),
+		"has 10001 entries: keep at most 10000": oneNode + "security: {tokens: [" + strings.Repeat("a,", 10_001) + "]}",
+		"has more than 100 headers":             headers(101),
+	} {
+		if found := problems(t, text); len(found) != 1 || !strings.Contains(found[0].What, want) {
+			t.Errorf("got %v, want only %q", found, want)
+		}
+	}
+}
+
+// The YAML library would make a message for each pair of equal keys.
+func TestKeysInPlaceOfWordsAreRefusedWithoutComparingThem(t *testing.T) {
+	keys := "{" + strings.Repeat("a: 1, ", 1000) + "}"
+	for _, text := range []string{
+		"http: {origins: " + keys + "}",
+		"http: {origins: [" + keys + "]}",
+		"changes: {webhooks: [{segments: " + keys + "}]}",
+		"changes: {webhooks: [{headers: {a: " + keys + "}}]}",
+	} {
+		if allocations := testing.AllocsPerRun(1, func() { problems(t, oneNode+text) }); allocations > 100_000 {
+			t.Errorf("%.40s: %v allocations", text, allocations)
+		}
 	}
 }
 

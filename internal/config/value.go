@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -69,11 +70,21 @@ func truth(name string, target *bool) key {
 func words[T any](name string, target *T, parse func([]string) (T, error)) key {
 	return value(name, target, func(node *yaml.Node) (none T, _ error) {
 		var list []string
-		if node.Decode(&list) != nil {
+		if !decodeList(node, &list) {
 			return none, fmt.Errorf("is %s, not a list of words: write them in brackets, separated by commas", kindOf(node))
 		}
 		return parse(list)
 	})
+}
+
+// decodeList reports whether a node is a list of texts. It keeps groups of keys from Decode, which compares each key with
+// every other.
+func decodeList(node *yaml.Node, into *[]string) bool {
+	return node.Kind != yaml.MappingNode && isFlat(node) && node.Decode(into) == nil
+}
+
+func isFlat(node *yaml.Node) bool {
+	return !slices.ContainsFunc(node.Content, func(child *yaml.Node) bool { return child.Kind != yaml.ScalarNode })
 }
 
 // number is a whole decimal number, with or without quotes.
