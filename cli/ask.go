@@ -88,14 +88,8 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 	switch {
 	case in != "" && at != "":
 		return 0, wrongUsage("give --expires-in or --expires-at, not both")
-	case in == record.NeverText, at == record.NeverText:
+	case at == record.NeverText:
 		return client.Never, nil
-	case in != "":
-		seconds, ok := timeparse.ParseLength(in)
-		if !ok {
-			return 0, wrongUsage("--expires-in %q is not a length of time: write it like 30d or 1h30m, or never", in)
-		}
-		return client.At(time.Now()) + client.UnixSeconds(seconds), nil
 	case at != "":
 		seconds, err := timeparse.Parser{}.Expiry(at)
 		if err != nil {
@@ -103,7 +97,7 @@ func expiryOf(in, at string) (client.UnixSeconds, error) {
 		}
 		return client.UnixSeconds(seconds), nil
 	}
-	return 0, nil
+	return fromNow("--expires-in", in)
 }
 
 func statusOf(w client.Written, err error) (any, error) { return w.Status, err }

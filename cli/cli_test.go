@@ -54,6 +54,15 @@ func TestWrongCallsSayWhatToDo(t *testing.T) {
 		{"import " + file + " -from=csv --columns a,b,c,d,e,f", exitUsage, "at most five"},
 		{"import --escapes oracle " + file, exitUsage, "say mysql, spark, snowflake or none"},
 		{"import --expiry-unit h " + file, exitUsage, "say s, ms, us or ns"},
+		{"import --expires-in 30 " + file, exitUsage, "--expires-in 30 has no unit: write 30d for days, or 30s for seconds"},
+		{"import --cap-expiry 365 " + file, exitUsage, "--cap-expiry 365 has no unit"},
+		{"put ann news --expires-in 30", exitUsage, "--expires-in 30 has no unit"},
+		{"rm ann --suppress 90", exitUsage, "--suppress 90 has no unit"},
+		{"forecast news --step 7", exitUsage, "--step 7 has no unit"},
+		{"cert client app --lifetime 365", exitUsage, "--lifetime 365 has no unit"},
+		{"count --at 30", exitUsage, "with its unit"},
+		{"history news --from 30", exitUsage, "with its unit"},
+		{"drain n1 --wait 30", exitUsage, `like "30s"`},
 		{"import --cap-expiry 1y " + file, exitUsage, `--cap-expiry "1y"`},
 	} {
 		var out bytes.Buffer

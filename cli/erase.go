@@ -42,7 +42,7 @@ func suppression(text string) (time.Duration, error) {
 	}
 	length, err := lengthOf("--suppress", text)
 	if err != nil {
-		err = wrongUsage("--suppress %q is not a length of time, so nobody was erased: say whether erased users may come back, with %s", text, suppressChoices)
+		err = wrongUsage("%v; nobody was erased: say whether erased users may come back, with %s", err, suppressChoices)
 	}
 	return length, err
 }
@@ -82,8 +82,8 @@ func eraseUser(c *cobra.Command, headcount *client.Client, id, suppress string) 
 		return written, err
 	}
 	tellEnded(c, id, written.Erasure)
-	if length > 0 && length < time.Hour {
-		warn(c, fmt.Sprintf("--suppress %s is only %s: days are written like 90d", suppress, length))
+	if length < time.Hour && strings.HasSuffix(suppress, "m") {
+		warn(c, fmt.Sprintf("in --suppress %s, m means minutes: for months, give days, such as 90d", suppress))
 	}
 	return written, nil
 }
@@ -150,9 +150,6 @@ func eraseCommand() *cobra.Command {
 			}
 			if o.Suppress, err = suppression(suppress); err != nil {
 				return err
-			}
-			if strings.Trim(suppress, "0123456789") == "" {
-				return wrongUsage("--suppress %q has no unit, so nobody was erased: write it like 90d, or never", suppress)
 			}
 			o.Out = c.OutOrStdout()
 			if asJSON {

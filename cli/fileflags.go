@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"headcount/client"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
 	"headcount/tools/source"
@@ -163,21 +162,6 @@ func (r *fileFlags) expiries(v *source.Values) (err error) {
 		return wrongUsage("--date-order %q: say dmy or mdy", r.dateOrder)
 	}
 	return nil
-}
-
-// fromNow returns the end of a lifetime that a flag gives, 0 if it gives none.
-func fromNow(flag, lifetime string) (client.UnixSeconds, error) {
-	switch lifetime {
-	case "":
-		return 0, nil
-	case record.NeverText:
-		return client.Never, nil
-	}
-	seconds, ok := timeparse.ParseLength(lifetime)
-	if !ok {
-		return 0, wrongUsage("%s %q: write it like 30d, 12h or 1h30m", flag, lifetime)
-	}
-	return client.UnixSeconds(time.Now().Unix() + seconds), nil
 }
 
 // between returns the delimiter, or 0 if none is given.

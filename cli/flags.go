@@ -3,12 +3,15 @@ package cli
 import (
 	"math"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"headcount/client"
 	"headcount/internal/config"
+	"headcount/internal/record"
 	"headcount/internal/timeparse"
 	"headcount/tools/dial"
 )
@@ -25,13 +28,32 @@ func credentialFlags(c *cobra.Command, as *dial.Credentials) {
 	c.Flags().StringVar(&as.Cert, "cert", as.Cert, "`file` NAME.crt with a client certificate, or $HEADCOUNT_CERT. Its key must be in NAME.key in the same directory")
 }
 
-// lengthOf reads the value of a flag that is a length of time.
+// lengthOf reads the value of a flag that is a length of time. It needs a unit, because people who type 30 mostly mean days,
+// whereas in files and in the API a bare number means seconds.
 func lengthOf(flag, text string) (time.Duration, error) {
 	seconds, ok := timeparse.ParseLength(text)
-	if !ok || seconds > int64(math.MaxInt64/time.Second) {
-		return 0, wrongUsage("%s %q: write a length of time like 90d", flag, text)
+	switch {
+	case !ok || seconds > int64(math.MaxInt64/time.Second):
+		return 0, wrongUsage("%s %q is not a length of time: write it like 30d, 12h or 1h30m", flag, text)
+	case !strings.ContainsAny(text, "dhms"):
+		return 0, wrongUsage("%s %s has no unit: write %[2]sd for days, or %[2]ss for seconds", flag, text)
 	}
 	return time.Duration(seconds) * time.Second, nil
+}
+
+// fromNow returns the end of a lifetime that a flag gives, 0 if it gives none.
+func fromNow(flag, lifetime string) (client.UnixSeconds, error) {
+	switch lifetime {
+	case "":
+		return 0, nil
+	case record.NeverText:
+		return client.Never, nil
+	}
+	length, err := lengthOf(flag, lifetime)
+	if err != nil {
+		return 0, err
+	}
+	return client.At(time.Now().Add(length)), nil
 }
 
 // urlFlag defines --url, and the flags that go with it.

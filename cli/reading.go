@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -82,11 +81,15 @@ func instantFlag(c *cobra.Command, name, usage string, d direction, set func(cli
 		if text == "" {
 			return nil
 		}
-		if seconds, ok := timeparse.ParseLength(text); ok && strings.ContainsAny(text, "dhms") {
-			set(client.At(time.Now()) + client.UnixSeconds(int64(d)*seconds))
+		length, notLength := lengthOf("--"+name, text)
+		if notLength == nil {
+			set(client.At(time.Now().Add(time.Duration(d) * length)))
 			return nil
 		}
 		at, err := timeparse.Parser{}.Parse(text)
+		if errors.Is(err, timeparse.ErrLength) {
+			return fmt.Errorf("%w, or a length of time with its unit, such as 7d", err)
+		}
 		set(client.At(at))
 		return err
 	})
