@@ -45,7 +45,8 @@ func (r *reader) document(data []byte) *yaml.Node {
 	if isNull(root) {
 		return &yaml.Node{Kind: yaml.MappingNode, Line: root.Line}
 	}
-	if !r.plain(root) {
+	r.refuseJoined(root, linesOf(string(data)))
+	if !r.plain(root) || len(r.problems) > 0 {
 		return nil
 	}
 	return root
