@@ -40,7 +40,7 @@ func (x *exchange) postReplace() {
 		x.problem(problem.BadRequest, "the segment in the path "+record.ReasonNameDots)
 	case bytes.Equal(with, title):
 		x.problem(problem.BadRequest, `"with" names the segment that is to be replaced: write the new list under another title first`)
-	case x.covers(with) && x.isTimely():
+	case x.covers(with) && x.mayCreate(title) && x.isTimely():
 		x.subject = string(title)
 		x.auditCount("users", title)
 		x.auditCount("newUsers", with)

@@ -54,3 +54,40 @@ func TestACompleteRecordMayHaveKeysThatLookMisspelt(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestARowThatIsMarkedAsDeletedIsNotAdded(t *testing.T) {
+	town := newTown()
+	s := serve(t, town, Options{})
+	record := func(fields string) string { return `{"ID":"u1",` + fields + `,"segment":"s","expiresIn":60}` }
+	for _, mark := range []string{
+		`"__deleted":"true"`, `"_fivetran_deleted":true`, `"isDeleted":1`, `"DELETED_FLAG":"Y"`, `"delete":true`,
+		`"_ab_cdc_deleted_at":"2027-01-02T03:04:05Z"`, `"_sdc_deleted_at":1790000000000`, `"__deleted":true,"remove":false`,
+		`"op":"d"`, `"__op":"\u0064"`, `"Op":"D"`, `"_change_type":"delete"`, `"METADATA$ACTION":"DELETE"`, `"__$operation":1`,
+	} {
+		for _, c := range [][2]string{
+			{asJSON, record(mark)},
+			{asJSON, "[" + record(mark) + "]"},
+			{asJSON, `{"ID":"u1","segments":["s"],"expiresIn":60,` + mark + "}"},
+			{"Content-Type: application/x-ndjson", record(mark) + "\n"},
+		} {
+			if got := s.post(t, c[0], c[1]).problem(t, 400); !strings.Contains(got.Detail, "marks the row as deleted") {
+				t.Errorf("%s: %q", c[1], got.Detail)
+			}
+		}
+	}
+	if held := town.snapshot(); len(held) > 0 {
+		t.Errorf("added: %v", held)
+	}
+	for _, fields := range []string{
+		`"__deleted":"false"`, `"_fivetran_deleted":false`, `"is_deleted":0`, `"deleted":0.0`, `"_ab_cdc_deleted_at":null`, `"deleted_at":""`,
+		`"deleted_at":"0001-01-01T00:00:00Z"`, `"deleted_at":"9999-12-31"`, `"deleted_at":"\\N"`, `"deleted":[]`,
+		`"op":"u"`, `"__$operation":2`, `"operation":1`, `"shop":"d"`, `"developer":"D"`, `"can_delete":true`, `"action":"delete"`, `"_":true`,
+	} {
+		if got := s.post(t, asJSON, record(fields)); got.status >= 300 {
+			t.Errorf("%s: %v", fields, got)
+		}
+	}
+	if got := s.post(t, asJSON, record(`"__deleted":true,"remove":true`)); got.status != 200 || len(town.snapshot()) > 0 {
+		t.Errorf("a removal with a mark: %v", got)
+	}
+}

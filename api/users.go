@@ -117,6 +117,12 @@ func (x *exchange) postOne() {
 		x.countRejected(rejected.Forbidden)
 		return
 	}
+	if change.Op.IsPut() && !x.mayCreate(change.Segment) {
+		if x.ctx.Response.StatusCode() == problem.BadRequest.Status {
+			x.countRejected(rejected.Segment)
+		}
+		return
+	}
 	change.NoteTaken(x.taken)
 	if x.isTimely() {
 		x.write(change)

@@ -1,6 +1,9 @@
 package record
 
-import "unicode/utf8"
+import (
+	"unicode"
+	"unicode/utf8"
+)
 
 // NameBytesMax bounds a user ID and a segment title.
 const NameBytesMax = 128
@@ -56,4 +59,14 @@ func CheckUse(name []byte, remove bool) string {
 		return ReasonNameDots
 	}
 	return ""
+}
+
+// IsPadded reports whether a name begins or ends with a space of any kind.
+func IsPadded(name []byte) bool {
+	if n := len(name); n == 0 || min(name[0], name[n-1]) > ' ' && max(name[0], name[n-1]) < utf8.RuneSelf {
+		return false
+	}
+	first, _ := utf8.DecodeRune(name)
+	last, _ := utf8.DecodeLastRune(name)
+	return unicode.IsSpace(first) || unicode.IsSpace(last)
 }

@@ -47,6 +47,9 @@ type Request struct {
 	QueueBytes  int                  // bounds the [QueuedBytes] of a chunk, unless it has only one record; 0: nothing does
 	Expiries    func() record.Bounds // called once for each chunk
 	BeforeChunk func()               // called before a chunk is read; grants it its time
+
+	// CheckPadded returns why users may not be added to a segment whose title [record.IsPadded], or "". An error stops the reading.
+	CheckPadded func(title []byte) (reason string, _ error)
 }
 
 // Reader reads one body at a time, and uses its memory again for the next. The zero value is ready.
@@ -134,6 +137,9 @@ func (b *Reader) add(text []byte) {
 		b.forbid(reason)
 		return
 	}
+	if change.Op.IsPut() && !b.admits(titles) {
+		return
+	}
 	queued := 0
 	for _, change.Segment = range titles {
 		queued += QueuedBytes(change)
@@ -153,6 +159,26 @@ func (b *Reader) add(text []byte) {
 	for range titles {
 		b.numbers = append(b.numbers, b.tally.number)
 	}
+}
+
+// admits reports whether the last record may add its user to the segments. If not, the record is rejected or not applied.
+func (b *Reader) admits(titles [][]byte) bool {
+	for _, title := range titles {
+		if !record.IsPadded(title) {
+			continue
+		}
+		switch reason, err := b.request.CheckPadded(title); {
+		case err != nil:
+			b.flush()
+			b.tally.counts[fsm.NotApplied] += uint64(len(titles))
+			b.tally.finish(nil, err)
+			return false
+		case reason != "":
+			b.tally.reject(b.tally.number, rejected.Segment, reason)
+			return false
+		}
+	}
+	return true
 }
 
 // forbid rejects the last record, because it is beyond the token.

@@ -42,11 +42,12 @@ type parsedRecord struct {
 //
 // Log shippers add keys of their own. These are ignored if the record is complete without them:
 // otherwise one may be a misspelt expiry, and the membership would get the default. Beside segment,
-// segments is such a key, so a list is read only once the whole object is known.
+// segments is such a key, so a list is read only once the whole object is known. A key that marks the
+// row as deleted is ignored only in a removal.
 func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault) {
 	var r parsedRecord
 	s := scanner{data: data}
-	var unknown unknownKey
+	var unknown, deleted unknownKey
 	removeGiven, listAt, secondListAt := false, 0, 0
 	s.object(func(key []byte) {
 		switch string(key) {
@@ -91,7 +92,11 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 			if unknown.misspelt == nil {
 				unknown = unknownKey{key, s.at, misspelt}
 			}
-			s.skipValue(arrayDepthMax)
+			if mark, at := record.MarkOf(key), s.at; mark == record.NoMark {
+				s.skipValue(arrayDepthMax)
+			} else if s.saysDeleted(mark) {
+				deleted = unknownKey{key: key, at: at}
+			}
 		}
 	})
 	if r.listed = listAt > 0 && r.segment == nil && !s.failed(); r.listed {
@@ -108,6 +113,8 @@ func decodeRecord(data, orderKey []byte, titles *[][]byte) (parsedRecord, Fault)
 		s.once(record.KeySegments, true)
 	case listAt > 0 && !r.listed && !complete:
 		s.failAt(listAt, record.KeySegments, record.ReasonSegmentTwice)
+	case deleted.at > 0 && !r.remove:
+		s.failUnknown(deleted.at, deleted.key, adviceDeleted)
 	case unknown.at > 0 && !complete:
 		s.failUnknown(unknown.at, unknown.key, unknown.advice(&r))
 	case r.id == nil:

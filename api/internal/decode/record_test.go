@@ -95,6 +95,7 @@ func BenchmarkDecodeRecord(b *testing.B) {
 	for name, text := range map[string]string{
 		"plain":   `{"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`,
 		"escaped": `{"ID":"fsas\u00e942aa3af","segment":"1\/aa1x"}`,
+		"changed": `{"ID":"fsas42aa3af","segment":"1aa1x","expiresIn":86400,"updated_at":1760000000,"__op":"u","__deleted":"false"}`,
 		"shipped": `{"host":"web1","source":"stdout","timestamp":1760000000,"ID":"fsas42aa3af","segment":"1aa1x","expiredSegment":1760086400}`,
 	} {
 		b.Run(name, func(b *testing.B) {
