@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
+	"headcount/internal/printable"
 	"headcount/internal/record"
 	"headcount/internal/timeparse"
 	"headcount/tools/dial"
@@ -20,6 +21,9 @@ import (
 
 // changeTimeout is for joining and leaving: a node with much to hand over takes a while.
 const changeTimeout = time.Minute
+
+// data is a reply that [ask] prints to [dataOut].
+type data string
 
 // ask returns a command that sends one request to the cluster and prints what do returns.
 func ask(use, short string, o client.Options, do func(ctx context.Context, headcount *client.Client, args []string) (any, error)) *cobra.Command {
@@ -40,7 +44,11 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 			if err != nil || reply == nil {
 				return err
 			}
-			_, err = fmt.Fprintln(c.OutOrStdout(), reply)
+			out := c.OutOrStdout()
+			if _, ok := reply.(data); ok {
+				out = dataOut(c)
+			}
+			_, err = fmt.Fprintln(out, reply)
 			return err
 		},
 	}
@@ -48,13 +56,13 @@ func ask(use, short string, o client.Options, do func(ctx context.Context, headc
 	return c
 }
 
-func warn(c *cobra.Command, warning string) { c.PrintErrln("warning:", cell(warning)) }
+func warn(c *cobra.Command, warning string) { c.PrintErrln("warning:", printable.Line(warning)) }
 
 // aligned returns rows with tabs between their cells as a table.
 func aligned(rows []string) string {
 	var table strings.Builder
 	w := tabwriter.NewWriter(&table, 0, 0, 2, ' ', 0)
-	fmt.Fprint(w, strings.Join(rows, "\n"))
+	fmt.Fprint(printable.NewWriter(w), strings.Join(rows, "\n")) // escapes count towards the widths
 	w.Flush()
 	return table.String()
 }
@@ -64,7 +72,7 @@ func oneOnEachLine(names []string) any {
 	if len(names) == 0 {
 		return nil
 	}
-	return strings.Join(names, "\n")
+	return data(strings.Join(names, "\n"))
 }
 
 func putCommand() *cobra.Command {

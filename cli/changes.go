@@ -71,16 +71,16 @@ func changesCommand() (c *cobra.Command) {
 			}
 			warnOfUnwatched(c, headcount, q.Segments)
 			if follow {
-				return nil, followChanges(ctx, headcount, q, c.OutOrStdout(), path)
+				return nil, followChanges(ctx, headcount, q, dataOut(c), path)
 			}
 			if !isCSV {
-				return nil, printChanges(ctx, headcount, q, limit, c.OutOrStdout(), path)
+				return nil, printChanges(ctx, headcount, q, limit, dataOut(c), path)
 			}
 			file, err := headcount.DownloadChanges(ctx, q, f)
 			if err != nil {
 				return nil, err
 			}
-			return nil, printFile(c.OutOrStdout(), file)
+			return nil, printFile(dataOut(c), file)
 		})
 	c.Long = c.Short + "\n\n" + changesHelp
 	c.Example = `  headcount watch sports

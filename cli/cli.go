@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"headcount/client"
+	"headcount/internal/printable"
 	"headcount/pgsink"
 
 	"github.com/jackc/pgx/v5/pgconn"
@@ -30,7 +31,10 @@ const (
 
 // Main runs the command with args (without the program's name) and returns its exit
 // status. It returns soon after ctx ends.
+//
+// Whatever a command prints has its control characters escaped, unless it writes to [dataOut].
 func Main(ctx context.Context, args []string, out, errs io.Writer) int {
+	out, errs = printable.NewWriter(out), printable.NewWriter(errs)
 	root := headcount()
 	root.SetOut(out)
 	root.SetErr(errs)
@@ -67,6 +71,9 @@ func Main(ctx context.Context, args []string, out, errs io.Writer) int {
 		return exitFailed
 	}
 }
+
+// dataOut returns the standard output for what programs must get byte for byte, such as a list of IDs or a backup.
+func dataOut(c *cobra.Command) io.Writer { return printable.Exact(c.OutOrStdout()) }
 
 const rootHelp = `Headcount counts the users in each segment. A membership puts a user into a segment until it expires.
 To try it, run "headcount dev", and then "headcount put ann sports" and "headcount count" in another terminal.`
@@ -159,7 +166,8 @@ func complain(w io.Writer, command string, err error) {
 }
 
 func oneLine(err error) string {
-	return strings.NewReplacer("\n\n", "; ", "\n\t", " ", "\n", "; ").Replace(strings.TrimSpace(err.Error()))
+	joined := strings.NewReplacer("\n\n", "; ", "\n\t", " ", "\n", "; ").Replace(strings.TrimSpace(err.Error()))
+	return printable.Line(joined)
 }
 
 // usageError is an error in the command line.

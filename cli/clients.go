@@ -80,7 +80,7 @@ func metricsCommand() *cobra.Command {
 	return ask("metrics", "print a node's metrics, in the text format of Prometheus", client.Options{},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			text, err := headcount.Metrics(ctx)
-			return strings.TrimSuffix(string(text), "\n"), err
+			return data(strings.TrimSuffix(string(text), "\n")), err
 		})
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/internal/printable"
 )
 
 func emptyCommand() (c *cobra.Command) {
@@ -97,6 +98,9 @@ func usesOf(ctx context.Context, headcount *client.Client, title string) (uses [
 }
 
 func isTerminal(stream any) bool {
+	if w, ok := stream.(io.Writer); ok {
+		stream = printable.Exact(w)
+	}
 	file, ok := stream.(*os.File)
 	return ok && term.IsTerminal(int(file.Fd()))
 }

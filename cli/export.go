@@ -47,7 +47,7 @@ func exportCommand() *cobra.Command {
 			if o.ForSpreadsheets && format != "csv" {
 				return wrongUsage("--for-spreadsheets goes with --format csv")
 			}
-			o.Out, o.To, o.CSV = c.ErrOrStderr(), c.OutOrStdout(), format == "csv"
+			o.Out, o.To, o.CSV = c.ErrOrStderr(), dataOut(c), format == "csv"
 			if o.Expression, err = exportedExpression(segments, audiences, saved); err != nil {
 				return err
 			}

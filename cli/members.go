@@ -54,13 +54,13 @@ func membersCommand() *cobra.Command {
 			if limit > 0 {
 				return firstMembers(ctx, r, args[0], f, limit)
 			} else if f == "" {
-				return nil, printIDs(r.OutOrStdout(), r.headcount.AllMembers(ctx, args[0], r.options...))
+				return nil, printIDs(dataOut(r.Command), r.headcount.AllMembers(ctx, args[0], r.options...))
 			}
 			file, err := r.headcount.DownloadMembers(ctx, args[0], f, r.options...)
 			if err != nil {
 				return nil, err
 			}
-			return nil, printFile(r.OutOrStdout(), file)
+			return nil, printFile(dataOut(r.Command), file)
 		})
 	r.Args, r.Long = endsInExpression, r.Short+"\n\n"+membersHelp
 	r.Example = "  headcount members 'sports AND NOT optout' --limit 10\n  headcount members --saved reachable --format csv > reachable.csv"

@@ -78,11 +78,11 @@ func savedGetCommand() *cobra.Command {
 	return read("get NAME", "print the expression of a saved audience",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
 			a, err := r.headcount.SavedAudience(ctx, args[0], r.options...)
-			return cell(a.Expression), err
+			return data(cell(a.Expression)), err
 		}).Command
 }
 
-// cell keeps somebody's text from breaking a table or controlling the terminal.
+// cell puts a text of several lines on one, without the tabs that would break a table.
 func cell(text string) string { return strings.Join(strings.FieldsFunc(text, unicode.IsControl), " ") }
 
 func savedCountCommand() *cobra.Command {

@@ -71,7 +71,7 @@ func segmentsCommand() *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return nil, printFile(r.OutOrStdout(), file)
+				return nil, printFile(dataOut(r.Command), file)
 			}
 			page, err := r.headcount.Segments(ctx, q, r.options...)
 			if page.FiguresMissing != "" {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/schollz/progressbar/v3"
 	"golang.org/x/term"
+
+	"headcount/internal/printable"
 )
 
 const progressPause = 100 * time.Millisecond // between two drawings
@@ -23,7 +25,7 @@ type Bar struct {
 
 // terminal returns out as a file if it is a terminal, and nil otherwise.
 func terminal(out io.Writer) *os.File {
-	if file, ok := out.(*os.File); ok && term.IsTerminal(int(file.Fd())) {
+	if file, ok := printable.Exact(out).(*os.File); ok && term.IsTerminal(int(file.Fd())) {
 		return file
 	}
 	return nil
@@ -32,12 +34,13 @@ func terminal(out io.Writer) *os.File {
 // NewByteBar starts a bar for reading size bytes. The bar calls at to learn how many have been read. It is not safe for
 // concurrent use.
 func NewByteBar(out io.Writer, doing string, size int64, at func() (doing string, read int64)) Bar {
-	if terminal(out) == nil {
+	file := terminal(out)
+	if file == nil {
 		return Bar{}
 	}
 	return Bar{doing: doing, at: at, bar: progressbar.NewOptions64(size,
-		progressbar.OptionSetWriter(out),
-		progressbar.OptionSetDescription(doing),
+		progressbar.OptionSetWriter(file),
+		progressbar.OptionSetDescription(printable.Line(doing)),
 		progressbar.OptionThrottle(progressPause),
 	)}
 }
@@ -50,7 +53,7 @@ func NewBar(out io.Writer, doing string, steps int64) Bar {
 	}
 	return Bar{doing: doing, bar: progressbar.NewOptions64(steps,
 		progressbar.OptionSetWriter(file),
-		progressbar.OptionSetDescription(doing),
+		progressbar.OptionSetDescription(printable.Line(doing)),
 		progressbar.OptionShowCount(),
 		progressbar.OptionShowIts(),
 		progressbar.OptionSetItsString("users"),
@@ -75,7 +78,7 @@ func (p Bar) describe(doing string) {
 	if p.More != nil {
 		doing += p.More()
 	}
-	p.bar.Describe(doing)
+	p.bar.Describe(printable.Line(doing))
 }
 
 // Clear removes the bar, so that the next line replaces it.

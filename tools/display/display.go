@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"text/tabwriter"
+
+	"headcount/internal/printable"
 )
 
 // Counted returns "1 row" or "2 rows".
@@ -24,7 +26,7 @@ func Table(out io.Writer, head string, rows func(row func(cells ...any))) {
 			if i > 0 {
 				fmt.Fprint(w, "\t")
 			}
-			fmt.Fprint(w, cell)
+			fmt.Fprint(w, printable.Line(fmt.Sprint(cell)))
 		}
 		fmt.Fprintln(w)
 	})

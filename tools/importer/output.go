@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/printable"
 	"headcount/tools/display"
 )
 
@@ -32,7 +33,7 @@ func (o *output) say(format string, args ...any) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.bar.Clear()
-	fmt.Fprintf(o.to, format+"\n", args...)
+	fmt.Fprintln(o.to, printable.Line(fmt.Sprintf(format, args...)))
 }
 
 // Write implements [io.Writer]. It may be called concurrently with say.

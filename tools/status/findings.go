@@ -8,6 +8,8 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
+	"headcount/internal/printable"
+	"headcount/internal/shell"
 )
 
 // Findings returns the findings of a status. It fails if the node that answered cannot tell whether anything is wrong.
@@ -39,16 +41,16 @@ func writeFindings(out io.Writer, findings []client.Finding) {
 		if f.Latest > f.Since {
 			fmt.Fprintf(out, ", last at %s", timeOrNever(f.Latest))
 		}
-		fmt.Fprintf(out, "\n  %s\n  what to do: %s\n", f.Message, f.Advice)
+		fmt.Fprintf(out, "\n  %s\n  what to do: %s\n", printable.Line(f.Message), printable.Line(f.Advice))
 		if hides := f.Dismissible && !finding.Code(f.Code).Kind().Acts; hides && f.Node != "" {
-			fmt.Fprintf(out, "  to hide it: headcount dismiss %s --node %s\n", f.Code, f.Node)
+			fmt.Fprintf(out, "  to hide it: headcount dismiss %s --node %s\n", f.Code, shell.Quote(f.Node))
 		} else if hides {
 			fmt.Fprintf(out, "  to hide it: headcount dismiss %s\n", f.Code)
 		}
 		isLast := !slices.ContainsFunc(findings[i+1:], func(next client.Finding) bool { return next.Code == f.Code })
 		for _, effect := range findings {
 			if isLast && effect.Cause == f.Code {
-				fmt.Fprintf(out, "  as a result (%s): %s\n", effect.Code, effect.Message)
+				fmt.Fprintf(out, "  as a result (%s): %s\n", effect.Code, printable.Line(effect.Message))
 			}
 		}
 		fmt.Fprintln(out)
