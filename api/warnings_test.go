@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
@@ -31,6 +32,35 @@ func TestRepliesWarnOfTitlesWithoutMembers(t *testing.T) {
 	}
 	if got := s.do(t, "PUT", "/segments/ful/watch", "", s.withTokens()["write"]); got.status != 201 || strings.Contains(got.body, "members") {
 		t.Errorf("a token that may not read has learnt a count: %v", got)
+	}
+}
+
+func TestHeadersStayWithinWhatProxiesPass(t *testing.T) {
+	const nginxBytesMax = 4096
+	s := serve(t, newTown(), Options{})
+	s.SetPolicy(Policy{MemberLists: true})
+	for _, letter := range []string{"x", "я", "𠀀"} {
+		var titles []string
+		for i := range 15 {
+			titles = append(titles, fmt.Sprint(strings.Repeat(letter, 126/len(letter)), i))
+		}
+		body := fmt.Sprintf(`{"q":%q}`, strings.Join(titles, " OR "))
+		for _, request := range [][3]string{
+			{"PUT", fmt.Sprint("/audiences/fans", len(letter)), body},
+			{"POST", "/audience/users", body},
+			{"GET", "/segments/" + url.PathEscape(titles[0]) + "/users"},
+		} {
+			got := s.do(t, request[0], request[1], request[2])
+			var header strings.Builder
+			got.header.Write(&header)
+			warning, err := strconv.Unquote(got.header.Get(headerWarning))
+			if got.status > 201 || header.Len() > nginxBytesMax/2 || err != nil || !strings.Contains(warning, titles[0]) || strings.HasSuffix(warning, "...") != (request[2] != "") {
+				t.Errorf("%s %s: %d with %d bytes of headers, and the warning %q: %v", request[0], request[1], got.status, header.Len(), warning, err)
+			}
+			if request[0] == "PUT" && !strings.Contains(got.body, titles[14]+`\" has no members`) {
+				t.Errorf("the body lacks the whole warning: %s", got.body)
+			}
+		}
 	}
 }
 
