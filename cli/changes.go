@@ -17,6 +17,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/durable"
+	"headcount/internal/shell"
 )
 
 const changesHelp = `The command prints the events from the oldest that is kept to the latest. A token needs the role members.
@@ -170,7 +171,7 @@ func deliverChanges(page client.ChangesPage, out io.Writer, path string) error {
 		})
 	}
 	if err != nil {
-		return fmt.Errorf("the cursor was not stored, so resume with --after %s: %w", page.Next, err)
+		return fmt.Errorf("the cursor was not stored, so resume with --after %s: %w", shell.Quote(page.Next), err)
 	}
 	return nil
 }

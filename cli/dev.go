@@ -22,6 +22,7 @@ import (
 	"headcount/internal/config"
 	"headcount/internal/lockfile"
 	"headcount/internal/secure"
+	"headcount/internal/shell"
 	"headcount/pg/pglocal"
 	"headcount/tools/dial"
 )
@@ -153,7 +154,7 @@ func (d *devCluster) secure() (sections string, _ error) {
 	}
 	token, secret := access.NewToken("dev", access.All|access.Members, "")
 	d.as = dial.Credentials{Token: secret, CA: certs.Authority().Cert}
-	d.out.printf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%q HEADCOUNT_TOKEN=%s", d.url(0), d.as.CA, secret)
+	d.out.printf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%s HEADCOUNT_TOKEN=%s", d.url(0), shell.Quote(d.as.CA), secret)
 	return fmt.Sprintf("http:\n  tls: require\nsecurity:\n  certs: %q\n  peer_tls: require\n  tokens:\n    - %s\n", certs, token.Entry()), nil
 }
 

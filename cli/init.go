@@ -13,6 +13,7 @@ import (
 	"headcount/internal/access"
 	"headcount/internal/config"
 	"headcount/internal/secure"
+	"headcount/internal/shell"
 )
 
 const initHelp = `It creates DIR, which must not exist, with cluster.yml, a certificate authority, tokens for you and for
@@ -141,7 +142,6 @@ func (s site) write(dir string) error {
 	admin, adminSecret := access.NewToken("admin", access.All|access.Members, "")
 	scraper, scraperSecret := access.NewToken("prometheus", access.Monitor, "")
 	database := fmt.Sprintf("%s='%s'\n", config.PostgresURLEnv, s.postgres)
-	quotedCA := strings.ReplaceAll(certs.Authority().Cert, "'", `'\''`)
 	var urls []string
 	for _, n := range c.Nodes {
 		urls = append(urls, "https://"+n.HTTP)
@@ -149,7 +149,7 @@ func (s site) write(dir string) error {
 	for name, text := range map[string]string{
 		"tokens.yml":       "- " + admin.Entry() + "\n- " + scraper.Entry() + "\n",
 		"prometheus.token": scraperSecret + "\n",
-		"admin.env":        fmt.Sprintf("export HEADCOUNT_URL='%s' HEADCOUNT_CA='%s' HEADCOUNT_TOKEN=%s\nexport %s", strings.Join(urls, ","), quotedCA, adminSecret, database),
+		"admin.env":        fmt.Sprintf("export HEADCOUNT_URL=%s HEADCOUNT_CA=%s HEADCOUNT_TOKEN=%s\nexport %s", shell.Quote(strings.Join(urls, ",")), shell.Quote(certs.Authority().Cert), adminSecret, database),
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/shell"
 	"headcount/tools/display"
 )
 
@@ -92,11 +93,11 @@ Things to try:
   See the visitors leave, from a minute from now and for half an hour.
     %[1]s/console#segments/%[4]s
   Trends get a point at each tick, which is daily by default. On a cluster for trials, make ticks frequent.
-    curl %[1]s/cluster/settings -d '{"key":"tick.schedule","value":"@every 30s"}'
+    curl %[5]s/cluster/settings -d '{"key":"tick.schedule","value":"@every 30s"}'
   Count the runners who look for shoes and may be contacted.
-    curl -G %[1]s/audience/count --data-urlencode 'q=%[2]s'
+    curl -G %[5]s/audience/count --data-urlencode 'q=%[2]s'
   Look up a user's segments, and saved audiences.
-    curl %[1]s/users/%[3]s
-    curl %[1]s/users/%[3]s/audiences
-`, node, demoAudience, demoID(demoExample), demoWatched)
+    curl %[5]s/users/%[3]s
+    curl %[5]s/users/%[3]s/audiences
+`, node, demoAudience, demoID(demoExample), demoWatched, shell.Quote(node))
 }

@@ -14,6 +14,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/finding"
+	"headcount/internal/shell"
 	"headcount/tools/display"
 )
 
@@ -112,7 +113,7 @@ func writeNodes(out io.Writer, nodes []client.NodeStatus) {
 	})
 	for _, n := range nodes {
 		if n.Silent {
-			fmt.Fprintf(out, "%s has not answered for longer than cluster.replace_after, so its replicas move to other nodes where possible. If it is gone for good: headcount leave --force %[1]s\n", n.ID)
+			fmt.Fprintf(out, "%s has not answered for longer than cluster.replace_after, so its replicas move to other nodes where possible. If it is gone for good: headcount leave --force %s\n", n.ID, shell.Quote(n.ID))
 		}
 		for _, reason := range n.NotReady {
 			fmt.Fprintf(out, "%s is not ready: %s\n", n.ID, reason)

@@ -5,8 +5,20 @@ import { h, show } from "./dom.js";
 // A node accepts 8 KiB for the URL and the headers together.
 const queryBytesMax = 4096;
 
-/** @param {string} word */
-const quoted = (word) => (/^[\w.:/-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`);
+const control = /[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/u;
+
+/** @param {string} character */
+const inOctal = (character) => Array.from(new TextEncoder().encode(character), (byte) => "\\" + byte.toString(8).padStart(3, "0")).join("");
+
+/**
+ * quoted follows internal/shell: a control character is escaped, because a terminal would act on it when it is pasted.
+ * @param {string} word
+ */
+function quoted(word) {
+  if (/^[\w.:/-]+$/.test(word)) return word;
+  if (!control.test(word)) return `'${word.replaceAll("'", `'\\''`)}'`;
+  return `$'${Array.from(word, (c) => (control.test(c) || c === "'" || c === "\\" ? inOctal(c) : c)).join("")}'`;
+}
 
 /** @type {(path: string, options: string) => string} */
 const curl = (path, options) => `curl ${quoted(nodeURL + path)}${usesToken() ? ' -H "Authorization: Bearer $HEADCOUNT_TOKEN"' : ""} ${options}`;
