@@ -95,7 +95,7 @@ func TestFilesOfChanges(t *testing.T) {
 	s := serve(t, newTown(), Options{})
 	s.SetPolicy(Policy{MemberLists: true})
 	for format, want := range map[string]string{
-		"csv":         "id,segment,change,reason,time\n\"=a,b\",007,left,expired,1970-01-01T00:00:08Z\nsecret-user,news,entered,,1970-01-01T00:00:07Z",
+		"csv":         "id,segment,change,reason,time\n\"'=a,b\",007,left,expired,1970-01-01T00:00:08Z\nsecret-user,news,entered,,1970-01-01T00:00:07Z",
 		"spreadsheet": "\ufeff'id,segment,change,reason,time\n\"'=a,b\",\"'007\",left,expired,1970-01-01T00:00:08Z\n\"secret-user\",",
 		"ndjson":      `"reason":"expired","eventId":"","userId":""}` + "\n" + `{"id":"1","time":7,"ID":"secret-user"`,
 	} {

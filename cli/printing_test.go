@@ -33,7 +33,7 @@ func TestMessagesEscapeControlCharactersAndDataStaysExact(t *testing.T) {
 		"saved|list|--json":     `x\u009b2J`,
 		"saved|get|fans|--json": `x\u009b2J`,
 		"count|--\x1b[2J":       `--\u001b[2J`,
-		"import|--dry-run|--segment|a|--expires-in|1d|" + folder: `[2J\`,
+		"import|--dry-run|--segment|a|--expires-in|1d|" + folder: `b\u001b[2J`,
 	} {
 		if got := output(args); strings.ContainsFunc(got, isRaw) || !strings.Contains(got, want) {
 			t.Errorf("headcount %q prints %q, want %s", args, got, want)

@@ -54,7 +54,7 @@ type Format string
 
 // The formats of a download.
 const (
-	CSV         Format = "csv"         // CSV with IDs and titles unchanged
+	CSV         Format = "csv"         // CSV with an apostrophe only before a formula, such as =1+1
 	Spreadsheet Format = "spreadsheet" // CSV with an apostrophe before what a spreadsheet would evaluate or round
 	NDJSON      Format = "ndjson"
 )

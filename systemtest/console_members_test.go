@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"headcount/internal/csvsafe"
 	"headcount/systemtest/internal/browser"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
@@ -66,6 +67,9 @@ func TestConsoleMembers(t *testing.T) {
 		b.TabTo("#members [name=examples]", "\r")
 		b.Shows(".examples li", want[:10]...)
 		got := slices.Concat(readCSV(t, b.Download(file, func() { first(); b.TabTo("#members [name=csv]", "\r") }))...)
+		for i, cell := range got {
+			got[i] = csvsafe.FromPlain(cell)
+		}
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Errorf("%s has %q, want %q", file, got, want)
 		}

@@ -1,4 +1,5 @@
-// Package csvsafe writes names into a CSV so that a spreadsheet neither calculates nor converts them. See [AppendCell].
+// Package csvsafe writes the names of every CSV. [AppendPlain] is for programs, and only keeps a spreadsheet from running
+// a name. [AppendCell] is for spreadsheets, and also keeps them from converting one.
 package csvsafe
 
 import (
@@ -10,10 +11,14 @@ import (
 // AppendCell appends a name as a CSV cell that a spreadsheet keeps as text. Quoting alone does not achieve that, but it
 // stops a spreadsheet that separates cells by semicolons from splitting the name.
 func AppendCell(dst []byte, name string) []byte {
-	if dst = append(dst, '"'); !staysText(name) {
-		dst = append(dst, '\'')
+	if !staysText(name) {
+		name = "'" + name
 	}
-	return append(append(dst, strings.ReplaceAll(name, `"`, `""`)...), '"')
+	return appendQuoted(dst, name)
+}
+
+func appendQuoted(dst []byte, name string) []byte {
+	return append(append(append(dst, '"'), strings.ReplaceAll(name, `"`, `""`)...), '"')
 }
 
 // staysText reports whether a spreadsheet leaves a name as it is. Formulas, numbers, amounts, times and most dates

@@ -2,7 +2,6 @@ package feed
 
 import (
 	"bytes"
-	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -46,14 +45,15 @@ func (f *File) Read(p []byte) (int, error) {
 // take ignores errors, because a buffer has none.
 func (f *File) take(p Page) {
 	f.page = p
-	rows, lines := csv.NewWriter(&f.text), json.NewEncoder(&f.text)
-	defer rows.Flush()
+	lines, cell := json.NewEncoder(&f.text), csvsafe.AppendPlain
+	if f.format == "spreadsheet" {
+		cell = csvsafe.AppendCell
+	}
 	for _, c := range p.Changes {
-		switch at := time.Unix(c.Time, 0).UTC().Format(time.RFC3339); f.format {
-		case "csv":
-			_ = rows.Write([]string{c.User, c.Segment, c.Change, c.Reason, at})
-		case "spreadsheet":
-			fmt.Fprintf(&f.text, "%s,%s,%s,%s,%s\n", csvsafe.AppendCell(nil, c.User), csvsafe.AppendCell(nil, c.Segment), c.Change, c.Reason, at)
+		switch f.format {
+		case "csv", "spreadsheet":
+			at := time.Unix(c.Time, 0).UTC().Format(time.RFC3339)
+			fmt.Fprintf(&f.text, "%s,%s,%s,%s,%s\n", cell(nil, c.User), cell(nil, c.Segment), c.Change, c.Reason, at)
 		default:
 			_ = lines.Encode(c)
 		}

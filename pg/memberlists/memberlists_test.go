@@ -15,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/audience"
+	"headcount/internal/csvsafe"
 	"headcount/internal/record"
 	"headcount/internal/testenv/bouncer"
 	"headcount/pg/pglayout"
@@ -87,7 +88,8 @@ func (f *fixture) compareWithSets(random *rand.Rand) {
 			must(0, d.Decode(&user))
 			lines = append(lines, user.ID)
 		}
-		if cells[0] != "id" || !slices.Equal(cells[1:], want) || !slices.Equal(lines, want) {
+		isCellOf := func(cell, id string) bool { return cell[0] != '=' && csvsafe.FromPlain(cell) == id }
+		if cells[0] != "id" || !slices.EqualFunc(cells[1:], want, isCellOf) || !slices.Equal(lines, want) {
 			f.Fatalf("%s by %v: streamed %q and %q, want %q", expression, f.view.Sizes, cells, lines, want)
 		}
 	}

@@ -18,23 +18,20 @@ type Format uint8
 
 // The formats. An import reads each of them.
 const (
-	CSV         Format = iota // with the exact IDs
-	Spreadsheet               // CSV by the rule of package csvsafe
+	CSV         Format = iota // by the rule of [csvsafe.AppendPlain]
+	Spreadsheet               // CSV by the rule of [csvsafe.AppendCell]
 	NDJSON
 )
 
 var headers = [...]string{CSV: "id\n", Spreadsheet: "\ufeff'id\n", NDJSON: ""}
 
 func (f Format) appendLine(dst, id []byte) []byte {
-	isPlain := !bytes.ContainsFunc(id, func(r rune) bool { return r <= ' ' || r == '"' || r == ',' || r == '\\' })
 	switch {
 	case f == Spreadsheet:
 		dst = csvsafe.AppendCell(dst, string(id))
-	case f == CSV && isPlain:
-		dst = append(dst, id...)
 	case f == CSV:
-		dst = fmt.Appendf(dst, `"%s"`, bytes.ReplaceAll(id, []byte(`"`), []byte(`""`)))
-	case isPlain:
+		dst = csvsafe.AppendPlain(dst, string(id))
+	case !bytes.ContainsFunc(id, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }):
 		dst = append(append(append(dst, `{"ID":"`...), id...), `"}`...)
 	default:
 		quoted, _ := json.Marshal(string(id)) // a string cannot fail

@@ -55,7 +55,7 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 		if err != nil || !slices.Equal(read, names) {
 			t.Errorf("for spreadsheets %v: %q, %v", forSpreadsheets, read, err)
 		}
-		if strings.Contains(b.String(), ",=") == forSpreadsheets || strings.Contains(b.String(), ",9912") == forSpreadsheets {
+		if strings.Contains(b.String(), ",=") || strings.Contains(b.String(), ",9912") == forSpreadsheets {
 			t.Errorf("for spreadsheets %v:\n%s", forSpreadsheets, b.String())
 		}
 	}
@@ -64,7 +64,8 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 // A spreadsheet that also separates cells by semicolons would calculate the formula.
 func TestAnExportForSpreadsheetsQuotesEveryName(t *testing.T) {
 	var b strings.Builder
-	if err := sheetRows(&b)(1830000000, "a;=1+1", "b"); err != nil || b.String() != `"a;=1+1","b",1830000000`+"\n" {
+	row, _ := beginCSV(&b, true, source.DefaultColumns...)
+	if err := row(1830000000, "a;=1+1", "b"); err != nil || !strings.HasSuffix(b.String(), "\n"+`"a;=1+1","b",1830000000`+"\n") {
 		t.Errorf("%q, %v", b.String(), err)
 	}
 }

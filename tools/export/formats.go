@@ -1,7 +1,6 @@
 package export
 
 import (
-	"encoding/csv"
 	"encoding/json"
 	"io"
 	"strconv"
@@ -56,33 +55,19 @@ type csvExport func(expiry client.UnixSeconds, names ...string) error
 
 // beginCSV writes the header at once, so that it is there without rows too.
 func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
-	header, write := strings.Join(columns, ",")+"\n", plainRows(to)
+	header, appendName := strings.Join(columns, ",")+"\n", csvsafe.AppendPlain
 	if forSpreadsheets {
-		header, write = "\ufeff"+source.SheetMark+header, sheetRows(to) // Excel needs a byte order mark to read UTF-8
+		header, appendName = "\ufeff"+source.SheetMark+header, csvsafe.AppendCell // Excel needs a byte order mark to read UTF-8
 	}
 	_, err := io.WriteString(to, header)
-	return write, err
-}
-
-func plainRows(to io.Writer) csvExport {
-	w := csv.NewWriter(struct{ io.Writer }{to}) // it would adopt a bufio.Writer, and flush that
-	return func(expiry client.UnixSeconds, names ...string) error {
-		for i, name := range names {
-			names[i] = source.CSVText(name)
-		}
-		return w.WriteAll([][]string{append(names, expiryCell(expiry))}) // it flushes into the destination's buffer
-	}
-}
-
-func sheetRows(to io.Writer) csvExport {
 	var row []byte
 	return func(expiry client.UnixSeconds, names ...string) error {
 		row = row[:0]
 		for _, name := range names {
-			row = append(csvsafe.AppendCell(row, name), ',')
+			row = append(appendName(row, name), ',')
 		}
 		row = append(append(row, expiryCell(expiry)...), '\n')
 		_, err := to.Write(row)
 		return err
-	}
+	}, err
 }

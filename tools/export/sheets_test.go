@@ -3,6 +3,7 @@ package export
 import (
 	"encoding/csv"
 	"errors"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,33 @@ func TestNamesSurviveASpreadsheet(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantImported(t, saved.String(), true, names...)
+}
+
+func TestAPlainExportHasNoFormulaAndIsReadBack(t *testing.T) {
+	pieces := []string{"=", "+", "-", "@", "'", "'", "0", "7", "e", ".", "SUM(1)", "NaN", "é", " ", ",", ";", `"`, "|", `\`, "/"}
+	random := rand.New(rand.NewPCG(1, 1))
+	var exported strings.Builder
+	row, err := beginCSV(&exported, false, source.DefaultColumns...)
+	var names []string
+	for len(names) < 5000 {
+		name := ""
+		for range 1 + random.IntN(5) {
+			name += pieces[random.IntN(len(pieces))]
+		}
+		if strings.Trim(name, ". ") != "" { // no record has such a name
+			names, err = append(names, name), errors.Join(err, row(1830000000, name, name))
+		}
+	}
+	rows, unread := csv.NewReader(strings.NewReader(exported.String())).ReadAll()
+	if err := errors.Join(err, unread); err != nil {
+		t.Fatal(err)
+	}
+	for _, cell := range slices.Concat(rows...) {
+		if strings.ContainsAny(cell[:1], "=@") || strings.ContainsAny(cell[:1], "+-") && strings.ContainsAny(cell, "(|") {
+			t.Errorf("a spreadsheet would run %s", cell)
+		}
+	}
+	wantImported(t, exported.String(), true, names...)
 }
 
 func TestExportsOfEarlierReleasesKeepTheirNames(t *testing.T) {

@@ -2,9 +2,8 @@ package source
 
 import (
 	"bytes"
-	"errors"
-
 	"encoding/json/jsontext"
+	"errors"
 )
 
 // lenient lets through repeated keys and invalid UTF-8, which matter only in the fields that are read.

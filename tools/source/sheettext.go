@@ -2,9 +2,10 @@ package source
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 	"unicode"
+
+	"headcount/internal/csvsafe"
 )
 
 // SheetMark stands before the header of an export for spreadsheets, which thus has a column 'id. In such a file, an
@@ -35,34 +36,5 @@ func (h *header) unmark(r *rawRecord, fields []string) {
 	}
 }
 
-// sheetDigitsMax is how many digits a spreadsheet shows of a number.
-const sheetDigitsMax = 11
-
-// CSVText returns a name as it is written in a CSV without [SheetMark]. A name that [fromSheetText] would change gets an
-// extra apostrophe.
-func CSVText(name string) string {
-	if fromSheetText(name) != name {
-		return "'" + name
-	}
-	return name
-}
-
-// fromSheetText reads a name of a CSV without [SheetMark]. It removes the apostrophe that earlier releases put before
-// formulas and numbers, so its rule must not change.
-func fromSheetText(text string) string {
-	if name, found := strings.CutPrefix(text, "'"); found && isFormulaOrNumber(strings.TrimLeft(name, "'")) {
-		return name
-	}
-	return text
-}
-
-func isFormulaOrNumber(name string) bool {
-	if name == "" || strings.ContainsRune("=+-@", rune(name[0])) {
-		return name != ""
-	}
-	if n, err := strconv.Atoi(name); err == nil && strconv.Itoa(n) == name && len(name) <= sheetDigitsMax {
-		return false
-	}
-	_, err := strconv.ParseFloat(name, 64)
-	return err == nil
-}
+// fromSheetText reads a name of a CSV without [SheetMark].
+func fromSheetText(text string) string { return csvsafe.FromPlain(text) }

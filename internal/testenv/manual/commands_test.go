@@ -21,6 +21,8 @@ This page has the help of every command, which ` + "`headcount help COMMAND`" + 
 change the help in package ` + "`cli`" + ` and run ` + "`make commands`" + `. The [tutorial](TUTORIAL.md) shows the commands in use.
 
 A command exits with 0 if it succeeds, 1 if it fails and 2 if it is called wrongly, unless its help says otherwise.
+Messages, tables and JSON show a control character or a mark of direction as an escape, such as \u202e. Lists of IDs,
+CSV and NDJSON are not escaped.
 
 | Topic | Commands |
 |---|---|
