@@ -170,8 +170,8 @@ commands: ## renew docs/COMMANDS.md from the help of the commands
 migrate-up: ## bring the database at HEADCOUNT_POSTGRES_URL to the newest schema
 	$(GO) run . migrate up --dsn "$(HEADCOUNT_POSTGRES_URL)"
 
-migrate-down: ## take the newest migration back there
-	$(GO) run . migrate down --dsn "$(HEADCOUNT_POSTGRES_URL)"
+migrate-down: ## take the newest migration back there (ARGS=--force: even if that drops data)
+	$(GO) run . migrate down --dsn "$(HEADCOUNT_POSTGRES_URL)" $(ARGS)
 
 # PostgreSQL's server programs, where they are missing.
 deps:

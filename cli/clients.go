@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -30,6 +31,7 @@ func seedCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000, or 40,000 with --demo")
 	c.Flags().BoolVar(&o.Demo, "demo", false, "post a fixed set of realistic users in overlapping segments, save some audiences, and watch a segment")
+	c.Flags().BoolVar(&o.Force, "force", false, "post even if the cluster has users that this command has not made")
 	return c
 }
 
@@ -37,6 +39,7 @@ func migrateCommand() *cobra.Command {
 	var (
 		dsn   string
 		steps int
+		force bool
 	)
 	c := &cobra.Command{
 		Use: "migrate up|down", ValidArgs: []string{"up", "down"}, Short: "upgrade PostgreSQL's schema to the newest version (up), or revert it to an earlier one (down)",
@@ -46,24 +49,30 @@ func migrateCommand() *cobra.Command {
 				return wrongUsage("%q: say migrate up, or migrate down", way[0])
 			case way[0] == "up" && c.Flags().Changed("steps"):
 				return wrongUsage("--steps is for migrate down: migrate up goes to the newest version")
+			case way[0] == "up" && force:
+				return wrongUsage("--force is for migrate down: migrate up drops no data")
 			}
 			if err := needDSN(dsn); err != nil {
 				return err
 			}
-			return migrate(c.Context(), way[0] == "up", dsn, steps, c.OutOrStdout())
+			return migrate(c.Context(), way[0] == "up", dsn, steps, force, c.OutOrStdout())
 		},
 	}
 	dsnFlag(c, &dsn, "PostgreSQL's `URL`")
 	c.Flags().IntVar(&steps, "steps", 1, "how many versions to go down")
+	c.Flags().BoolVar(&force, "force", false, "go down even if that drops a table or a column with data")
 	return c
 }
 
-func migrate(ctx context.Context, up bool, dsn string, steps int, out io.Writer) error {
+func migrate(ctx context.Context, up bool, dsn string, steps int, force bool, out io.Writer) error {
 	var err error
 	if up {
 		err = pgsink.MigrateUpReporting(ctx, dsn, func(doing string) { fmt.Fprintln(out, doing) })
 	} else {
-		err = pgsink.MigrateDown(ctx, dsn, steps)
+		err = pgsink.MigrateDown(ctx, dsn, steps, force)
+	}
+	if errors.Is(err, pgsink.ErrHasRows) {
+		return fmt.Errorf("%w: to lose it, stop the nodes and give --force", err)
 	}
 	if err != nil {
 		return err

@@ -62,7 +62,8 @@ func TestDemoSuggestsWhatWorksAndCanBeRepeated(t *testing.T) {
 	serveWith(t, "id,segment\nann,sports\n")
 	node := os.Getenv(urlVariable)
 	seed := "seed|--demo|--users|1000|--url|" + node + "/, " + node
-	report := wantPrinted(t, seed, exitOK, `posted \d+ memberships of 1000 users.*saved the audience.* `+node+`/console\n.*/users/user-1\n.*`)
+	wantPrinted(t, seed, exitFailed, `.*such as in "sports".*`)
+	report := wantPrinted(t, seed+"|--force", exitOK, `posted \d+ memberships of 1000 users.*saved the audience.* `+node+`/console\n.*/users/user-1\n.*`)
 	for _, name := range regexp.MustCompile(`saved the audience (.*)`).FindAllStringSubmatch(report, -1) {
 		wantPrinted(t, "saved|count|"+name[1], exitOK, `[1-9]\d*\n`)
 	}

@@ -21,7 +21,7 @@ func TestThroughAPoolerInTransactionMode(t *testing.T) {
 	database := pgtest.NewDatabase(t)
 	pooled := throughBouncer(t, database)
 	for range 2 {
-		if err := MigrateDown(pgtest.Soon(t), pooled, 1000); err != nil {
+		if err := MigrateDown(pgtest.Soon(t), pooled, 1000, true); err != nil {
 			t.Fatal(err)
 		}
 		mustMigrate(t, pooled)

@@ -178,7 +178,7 @@ func TestFirstWatchMigratesAndSeeds(t *testing.T) {
 	t.Parallel()
 	w := newWatching(t, 1)
 	mustMigrate(t, w.URL)
-	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Released); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Released, true); err != nil {
 		t.Fatal(err)
 	}
 	pgtest.Exec(t, w.URL, `INSERT INTO users (id, segment, expired_segment) SELECT i, 's', to_timestamp($1::bigint + i) FROM generate_series(-9, 4500) AS i`, copytest.Epoch)

@@ -367,7 +367,7 @@ func TestDatabaseReplacedUnderWay(t *testing.T) {
 	outbox.Append(put("lost", "s", 1))
 	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	acked := outbox.Acked()
-	if err := MigrateDown(pgtest.Soon(t), url, 1000); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), url, 1000, true); err != nil {
 		t.Fatal(err)
 	}
 	outbox.Append(put("later", "s", 2))

@@ -79,7 +79,7 @@ func TestOnlyAnOperatorAddsToAPublication(t *testing.T) {
 	t.Parallel()
 	w := newWatching(t, 1)
 	mustMigrate(t, w.URL)
-	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Suppressions); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Suppressions, true); err != nil {
 		t.Fatal(err)
 	}
 	pgtest.Exec(t, w.URL, `CREATE PUBLICATION everything FOR ALL TABLES`)
@@ -100,7 +100,7 @@ func TestTheFeedsFunctionsAreGrantedToTheNodes(t *testing.T) {
 	t.Parallel()
 	w, role := newWatching(t, 1), pgtest.UniqueName("copier_")
 	mustMigrate(t, w.URL)
-	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Suppressions); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), w.URL, migrate.Newest-migrate.Suppressions, true); err != nil {
 		t.Fatal(err)
 	}
 	pgtest.Exec(t, w.URL, strings.ReplaceAll(`CREATE ROLE copier LOGIN PASSWORD 'p'; GRANT ALL ON ALL TABLES IN SCHEMA public TO copier;

@@ -13,6 +13,9 @@ import (
 // ErrSchemaNewer means that a newer release has migrated the database to a schema that this program does not know.
 var ErrSchemaNewer = migrate.ErrNewer
 
+// ErrHasRows means that [MigrateDown] would drop data.
+var ErrHasRows = migrate.ErrHasRows
+
 // MigrateUp brings the database to the newest schema, and the table users to the newest layout, which takes long on a large
 // table but does not stop the copy. On a database that has both already it only reads. After an error, the completed steps
 // stay, and the next call goes on from there.
@@ -31,9 +34,9 @@ func MigrateUpReporting(ctx context.Context, url string, report func(doing strin
 	return s.schema.Up(ctx, report)
 }
 
-// MigrateDown takes back the given number of migrations, at least 1, newest first, and stops at an empty schema. Tables are
-// dropped with all their rows. Nodes that still run would bring the schema up again: stop them first.
-func MigrateDown(ctx context.Context, url string, steps int) error {
+// MigrateDown takes back the given number of migrations, at least 1, newest first, and stops at an empty schema. It drops
+// data only with force, and otherwise fails with [ErrHasRows]. Nodes that still run would bring the schema up again: stop them first.
+func MigrateDown(ctx context.Context, url string, steps int, force bool) error {
 	if steps < 1 {
 		return fmt.Errorf("migrate down: %d steps: give at least 1", steps)
 	}
@@ -41,7 +44,7 @@ func MigrateDown(ctx context.Context, url string, steps int) error {
 	if err != nil {
 		return err
 	}
-	return migrate.Down(ctx, config, steps)
+	return migrate.Down(ctx, config, steps, force)
 }
 
 // SchemaVersion returns the database's schema version; 0 for a database without any.

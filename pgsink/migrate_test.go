@@ -35,7 +35,7 @@ func TestMigrateUpDownUp(t *testing.T) {
 	requireVersion(t, url, newest)
 	mustMigrate(t, url)
 	for version := newest - 1; version >= 0; version-- {
-		if err := MigrateDown(pgtest.Soon(t), url, 1); err != nil {
+		if err := MigrateDown(pgtest.Soon(t), url, 1, false); err != nil {
 			t.Fatal(err)
 		}
 		requireVersion(t, url, version)
@@ -44,7 +44,7 @@ func TestMigrateUpDownUp(t *testing.T) {
 		t.Fatalf("%d tables left at version 0", left)
 	}
 	mustMigrate(t, url)
-	if err := MigrateDown(pgtest.Soon(t), url, 1000); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), url, 1000, false); err != nil {
 		t.Fatal(err)
 	}
 	requireVersion(t, url, 0)
@@ -53,9 +53,27 @@ func TestMigrateUpDownUp(t *testing.T) {
 	if have := countTables(t, url); have != 3 {
 		t.Fatalf("%d tables, want 3", have)
 	}
-	if err := MigrateDown(pgtest.Soon(t), url, 0); err == nil {
+	if err := MigrateDown(pgtest.Soon(t), url, 0, false); err == nil {
 		t.Fatal("0 steps were taken")
 	}
+
+	t.Log("data is dropped only by force, and a refusal takes no step")
+	pgtest.Exec(t, url, `INSERT INTO users VALUES ('ann', 's', 'infinity');
+		INSERT INTO headcount_cursor (incarnation, shard, index, aside) VALUES ('i', 0, 7, '{}')`)
+	refused := func(steps int, says string) {
+		t.Helper()
+		if err := MigrateDown(pgtest.Soon(t), url, steps, false); !errors.Is(err, ErrHasRows) || !strings.HasSuffix(err.Error(), says) {
+			t.Fatalf("%d steps: %v, want %q", steps, err, says)
+		}
+		requireVersion(t, url, newest)
+	}
+	refused(1, "in headcount_cursor.aside")
+	pgtest.Exec(t, url, `UPDATE headcount_cursor SET aside = NULL`)
+	refused(1000, "in headcount_cursor, users")
+	if err := MigrateDown(pgtest.Soon(t), url, 1000, true); err != nil {
+		t.Fatal(err)
+	}
+	requireVersion(t, url, 0)
 }
 
 func TestMigrateConcurrently(t *testing.T) {
@@ -81,7 +99,7 @@ func TestNewerSchemaIsRefused(t *testing.T) {
 	if err := MigrateUp(pgtest.Soon(t), url); !errors.Is(err, ErrSchemaNewer) || !strings.Contains(err.Error(), "1000") {
 		t.Fatalf("up: %v", err)
 	}
-	if err := MigrateDown(pgtest.Soon(t), url, 1); !errors.Is(err, ErrSchemaNewer) {
+	if err := MigrateDown(pgtest.Soon(t), url, 1, false); !errors.Is(err, ErrSchemaNewer) {
 		t.Fatalf("down: %v", err)
 	}
 

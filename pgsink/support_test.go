@@ -40,7 +40,7 @@ func mustMigrate(t testing.TB, url string) {
 // forbidLargeLists takes back the migration for large lists and makes it fail, as it does under a role that may not migrate.
 func forbidLargeLists(t testing.TB, url string) {
 	t.Helper()
-	if err := MigrateDown(pgtest.Soon(t), url, migrate.Newest-migrate.Feed); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), url, migrate.Newest-migrate.Feed, true); err != nil {
 		t.Fatal(err)
 	}
 	pgtest.Exec(t, url, fmt.Sprintf(`ALTER TABLE headcount_schema ADD CHECK (version < %d)`, migrate.LargeLists))

@@ -72,7 +72,7 @@ func TestSchemaOfTheReleasesStaysUntilAUserIsSuppressed(t *testing.T) {
 	t.Parallel()
 	url, outbox := pgtest.NewDatabase(t), copytest.NewLog(1)
 	mustMigrate(t, url)
-	if err := MigrateDown(pgtest.Soon(t), url, migrate.Newest-migrate.Released); err != nil {
+	if err := MigrateDown(pgtest.Soon(t), url, migrate.Newest-migrate.Released, true); err != nil {
 		t.Fatal(err)
 	}
 	s := mustOpen(t, url, testOptions(t))
@@ -100,7 +100,7 @@ func TestNodesKeepSuppressionsAfterAnotherRoleHasMigrated(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			admin, outbox, copier, analyst := pgtest.NewDatabase(t), copytest.NewLog(1), pgtest.UniqueName("copier_"), pgtest.UniqueName("analyst_")
 			mustMigrate(t, admin)
-			if err := MigrateDown(pgtest.Soon(t), admin, migrate.Newest-migrate.Released); err != nil {
+			if err := MigrateDown(pgtest.Soon(t), admin, migrate.Newest-migrate.Released, true); err != nil {
 				t.Fatal(err)
 			}
 			pgtest.Exec(t, admin, strings.NewReplacer("copier", copier, "analyst", analyst).Replace(`CREATE ROLE copier LOGIN PASSWORD 'secret';

@@ -33,6 +33,7 @@ type Options struct {
 	As    dial.Credentials
 	Users int       // 0: a random number from 1 to 1,000, or 40,000 with Demo
 	Demo  bool      // post the same believable users every time, each in several segments
+	Force bool      // post even to a cluster that has real users
 	Out   io.Writer // takes the report, and the progress bar if it is a terminal
 }
 
@@ -46,7 +47,7 @@ var seedSegments = []string{
 
 // Run posts random users, one request each: a random ID, a segment of the list, an expiry within
 // 14 days. The first request that fails ends it. The report counts what was posted until then.
-// With [Options].Demo it posts the demonstration instead, in bulk.
+// With [Options].Demo it posts the demonstration instead, in bulk. It refuses a cluster that has real users.
 func Run(ctx context.Context, o Options) error {
 	if o.Users < 0 || o.Users > seedUsersMax {
 		return fmt.Errorf("%d users asked for: give 1 to %d, or 0 for a random number", o.Users, seedUsersMax)
@@ -63,6 +64,11 @@ func Run(ctx context.Context, o Options) error {
 		return err
 	}
 	defer headcount.Close()
+	if !o.Force {
+		if err := checkTrial(ctx, headcount); err != nil {
+			return fmt.Errorf("no users were posted: %w", err)
+		}
+	}
 	if o.Demo {
 		return seedDemo(ctx, headcount, o)
 	}
@@ -85,8 +91,8 @@ func post(ctx context.Context, headcount *client.Client, o Options, report func(
 	var next atomic.Int64
 	for range min(seedRequestsMax, o.Users) {
 		group.Go(func() error {
-			for next.Add(1) <= int64(o.Users) {
-				written, err := headcount.Put(ctx, randomMembership())
+			for number := next.Add(1); number <= int64(o.Users); number = next.Add(1) {
+				written, err := headcount.Put(ctx, randomMembership(number))
 				if err != nil {
 					return err
 				}
@@ -98,7 +104,11 @@ func post(ctx context.Context, headcount *client.Client, o Options, report func(
 	return group.Wait()
 }
 
-func randomMembership() client.Membership {
+// randomMembership returns one of a run's memberships, which are numbered from 1.
+func randomMembership(number int64) client.Membership {
+	if number == 1 {
+		return firstRandom(time.Now())
+	}
 	lifetime := seedLifetimeMin + rand.N(seedLifetimeMax-seedLifetimeMin)
 	return client.Membership{
 		ID:      fmt.Sprintf("u%06d", rand.IntN(seedUsersMax)),

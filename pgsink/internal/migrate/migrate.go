@@ -48,21 +48,6 @@ func (s *Schema) Up(ctx context.Context, report func(doing string)) error {
 	return nil
 }
 
-// Down takes back up to steps migrations, newest first.
-func Down(ctx context.Context, config *pgx.ConnConfig, steps int) error {
-	return migrating(ctx, config, func(tx pgx.Tx, version int) (done bool, err error) {
-		if steps == 0 || version == 0 {
-			return true, nil
-		}
-		steps--
-		m := migrations()[version-1]
-		if err := step(ctx, tx, m.down, `DELETE FROM headcount_schema WHERE version = $1`, m.version); err != nil {
-			return false, fmt.Errorf("migrate down from version %d (%s): %w", m.version, m.name, err)
-		}
-		return false, nil
-	})
-}
-
 // Apply migrates the database up to the schema version to. at is the version that the caller has found. A database at a later
 // version stays as it is, and the error matches [ErrNewer] if this program does not know that version.
 func (s *Schema) Apply(ctx context.Context, at, to int) error {
@@ -180,10 +165,12 @@ CREATE TABLE IF NOT EXISTS headcount_schema (
     applied_at timestamptz NOT NULL DEFAULT now()
 )`
 
-// step is one migration, up or down, and its record. A table's lock is not waited for as
-// long as the migration may run, because everybody else queues behind.
+// A table's lock is not waited for as long as a migration may run, because everybody else queues behind.
+const sqlLimitLockWait = `SET LOCAL lock_timeout = '10s'`
+
+// step is one migration, up or down, and its record.
 func step(ctx context.Context, tx pgx.Tx, migration, record string, arguments ...any) error {
-	for _, sql := range []string{`SET LOCAL lock_timeout = '10s'`, sqlVersionTable, migration} {
+	for _, sql := range []string{sqlLimitLockWait, sqlVersionTable, migration} {
 		if _, err := tx.Exec(ctx, sql); err != nil { // without arguments: many statements at once
 			return err
 		}
