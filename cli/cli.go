@@ -90,7 +90,7 @@ func headcount() *cobra.Command {
 	}{
 		{"Getting started:", []*cobra.Command{devCommand(), putCommand(), getCommand(), countCommand(), audienceCommand(), importCommand(), statusCommand()}},
 		{"Nodes:", []*cobra.Command{initCommand(), serveCommand(), dismissCommand(), joinCommand(), leaveCommand(), drainCommand(), undrainCommand(), splitCommand(), setCommand(), healthcheckCommand(), metricsCommand()}},
-		{"Users and segments:", []*cobra.Command{segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), rankCommand(), savedCommand(), membersCommand(), lookupCommand(), rmCommand(), eraseCommand(), unsuppressCommand(), emptyCommand(), replaceCommand(), seedCommand()}},
+		{"Users and segments:", []*cobra.Command{segmentsCommand(), historyCommand(), forecastCommand(), overlapCommand(), rankCommand(), savedCommand(), membersCommand(), lookupCommand(), rmCommand(), eraseCommand(), unsuppressCommand(), emptyCommand(), renameCommand(), replaceCommand(), seedCommand()}},
 		{"The feed of changes:", []*cobra.Command{watchCommand(), unwatchCommand(), watchesCommand(), changesCommand()}},
 		{"PostgreSQL and files:", []*cobra.Command{exportCommand(), copiedCommand(), verifyCommand(), migrateCommand()}},
 		{"Backup and recovery:", []*cobra.Command{backupCommand(), restoreCommand(), recoverCommand(), resyncCommand()}},

@@ -100,7 +100,7 @@ func completeArgument(c *cobra.Command, args []string, begun string) ([]string, 
 		return offer(codes, begun, false)
 	case name == "NAME" && c.Parent().Name() == "saved", name == "EXPRESSION" && saved:
 		return fromCluster(savedNames)(c, args, begun)
-	case name == "SEGMENT", name == "WITH", name == "EXPRESSION":
+	case name == "SEGMENT", name == "WITH", name == "OLD", name == "EXPRESSION":
 		return fromCluster(titles)(c, args, begun)
 	}
 	return nil, cobra.ShellCompDirectiveNoFileComp

@@ -32,27 +32,6 @@ func emptyCommand() (c *cobra.Command) {
 	return c
 }
 
-func replaceCommand() (c *cobra.Command) {
-	var yes bool
-	c = ask("replace SEGMENT WITH", "atomically replace the members of SEGMENT with those of the segment WITH, and leave WITH empty", client.Options{},
-		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			title, with := args[0], args[1]
-			if title != with {
-				if hasHistory(ctx, headcount, with) {
-					warn(c, fmt.Sprintf("the history of %q stays with that title, and %q keeps its own", with, title))
-				}
-				if !mayEnd(c, usesOf(ctx, headcount, with), yes, fmt.Sprintf("Move all users of %q to %q, although the audiences or the watch above keep using the old title?", with, title)) {
-					return nil, errors.New("nothing was replaced")
-				}
-			}
-			return statusOf(headcount.Replace(ctx, title, with))
-		})
-	c.Long = c.Short + "\n\nThis renames WITH to SEGMENT. Saved audiences, a watch and the history keep the title WITH, and the command lists them.\n" +
-		"On a terminal, it asks for confirmation if a saved audience or a watch uses WITH."
-	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
-	return c
-}
-
 // mayEnd warns of the uses of a segment that is to lose all its members. If there are any, it asks on a terminal.
 func mayEnd(c *cobra.Command, uses []string, yes bool, question string) bool {
 	for _, use := range uses {
@@ -72,8 +51,17 @@ func hasHistory(ctx context.Context, headcount *client.Client, title string) boo
 
 // hasMembers reports whether a segment has members. It reports false if the token lacks the role read.
 func hasMembers(ctx context.Context, headcount *client.Client, title string) bool {
-	first, _ := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable()) // unlike Count, it does not warn
-	return len(first) > 0 && first[0].Title == title
+	members, _ := countOf(ctx, headcount, title)
+	return members > 0
+}
+
+// countOf is a linearizable [client.Client.Count] that does not warn of a segment without members.
+func countOf(ctx context.Context, headcount *client.Client, title string) (uint64, error) {
+	first, err := headcount.Counts(ctx, client.Prefix(title), client.Limit(1), client.Linearizable())
+	if len(first) == 0 || first[0].Title != title {
+		return 0, err
+	}
+	return first[0].UsersCount, err
 }
 
 // usesOf says what depends on a segment, as far as the token may read that.

@@ -2,12 +2,9 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"reflect"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -61,7 +58,7 @@ func importCommand() *cobra.Command {
 	dsnFlag(c, &flags.dsn, "with --from postgres: PostgreSQL's `URL`")
 	f.StringVar(&flags.query, "query", "", "with --from postgres: `SQL` that gives ID, segment and expiry (default: the table users, by ID)")
 	f.BoolVar(&o.Replace, "replace", false, "replace the members of each imported segment atomically, after all input is read")
-	shrinkFlag(c, &o, "with --replace: replace nothing if the count of a segment would fall by more than this `percentage`, such as 20%")
+	shrinkFlag(c, &o.MaxShrink, "with --replace: replace nothing if the count of a segment would fall by more than this `percentage` "+shrinkDefaultUsage)
 	f.BoolVar(&o.Stream, "stream", false, "treat the input as a stream of new events: send each record within a second, even if its user was erased after the import began")
 	f.BoolVar(&o.FullSpeed, "full-speed", false, "do not slow down for PostgreSQL; other writes then reach PostgreSQL only after the import's backlog")
 	f.BoolVar(&o.WaitForCopy, "wait-for-copy", false, "wait until PostgreSQL has all imported records, so that the members can be listed")
@@ -69,17 +66,6 @@ func importCommand() *cobra.Command {
 	flags.file.define(f)
 	flags.zone = zoneFlag(c)
 	return c
-}
-
-func shrinkFlag(c *cobra.Command, o *importer.Options, usage string) {
-	c.Flags().Func("max-shrink", usage, func(text string) error {
-		number, found := strings.CutSuffix(text, "%")
-		percent, err := strconv.ParseFloat(number, 64)
-		if o.MaxShrink = &percent; found && err == nil && percent >= 0 && percent <= 100 {
-			return nil
-		}
-		return errors.New("give 0% to 100%, with the percent sign")
-	})
 }
 
 func importUsers(ctx context.Context, o importer.Options, flags importFlags, path []string) error {

@@ -196,7 +196,12 @@ func TestAFileThatWasCutOff(t *testing.T) {
 		t.Fatal(err)
 	}
 	replace(rows("nightly", 639)+"gone,nightly", limit, exitFailed, "to 639", "nothing was replaced")
-	replace(cutOff, "", 0, `"nig": 0 members before, 1 now`, "800 members before, 4 now", "warning", "--max-shrink")
+	for _, flags := range []string{"", "--dry-run"} {
+		replace(rows("a", 1)+rows("nightly", 599), flags, exitFailed, "from 800 members to 599", "give --max-shrink 26%")
+		replace(rows("nightly", 600), flags, 0)
+		replace(rows("nightly", 800), "", 0)
+	}
+	replace(cutOff, "--max-shrink 100%", 0, `"nig": 0 members before, 1 now`, "800 members before, 4 now")
 	node.wantMembers(t, members{"nightly": "u0 u1 u2 u3", "nig": "u4"})
 }
 

@@ -153,9 +153,15 @@ func savedSyncCommand() *cobra.Command {
 			}
 			for ctx, first := c.Context(), true; ctx.Err() == nil; first = false {
 				began, err := time.Now(), importer.Sync(ctx, o, args[0], title, listing...)
-				if problem, ok := errors.AsType[*client.Problem](err); every == 0 || first && ok && problem.Status < http.StatusInternalServerError {
+				problem, isProblem := errors.AsType[*client.Problem](err)
+				switch {
+				case every == 0, first && isProblem && problem.Status < http.StatusInternalServerError:
 					return err
-				} else if err != nil && ctx.Err() == nil {
+				case o.MaxShrink == nil && errors.Is(err, importer.ErrShrinks):
+					return err // --to may name the wrong segment
+				case o.MaxShrink == nil && err == nil:
+					o.MaxShrink = new(importer.AnyShrink) // the segment is now a copy, and must follow a wave of opt-outs too
+				case err != nil && ctx.Err() == nil:
 					c.PrintErrf("this round has failed: %v\n", err)
 				}
 				wait.Pause(ctx, every-time.Since(began))
@@ -167,7 +173,7 @@ func savedSyncCommand() *cobra.Command {
 	c.Flags().StringVar(&title, "to", "", "the `segment` whose members are replaced")
 	c.Flags().DurationVar(&every, "every", 0, "repeat at this `interval` until interrupted, also after a failure")
 	c.Flags().BoolVar(&allowEmpty, "allow-empty-exclusions", false, allowEmptyUsage)
-	shrinkFlag(c, &o, "change nothing if the segment's count would fall by more than this `percentage`, such as 20%")
+	shrinkFlag(c, &o.MaxShrink, "change nothing if the segment's count would fall by more than this `percentage` (default: 25% if it has at least 100 members, and no limit after the first round)")
 	return c
 }
 

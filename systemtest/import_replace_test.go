@@ -94,12 +94,16 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 		return harness.CommandWith(t, []string{"HEADCOUNT_URL=" + n.Base, "HEADCOUNT_TOKEN=" + token}, args...)
 	}
 	replace := func(text string) harness.Result {
-		return as(writer, "import", "--replace", harness.WriteInput(t, "new.csv", text))
+		return as(writer, "import", "--replace", "--max-shrink", "100%", harness.WriteInput(t, "new.csv", text))
 	}
 	text, want := manySegments(10, 3)
 	replace(text).Want(t, 0, "30 created")
-	replace(text).Want(t, 0, "counts were not compared")
-	as(writer, "import", "--replace", "--max-shrink", "50%", harness.WriteInput(t, "new.csv", text)).Want(t, 1, "needs a token that may read")
+	replace(text).Want(t, 0, "replaced \"ads-0009\"\n")
+	const unchecked = "the loss cannot be checked"
+	as(writer, "import", "--replace", harness.WriteInput(t, "new.csv", text)).Want(t, 1, unchecked)
+	as(writer, "import", "--replace", "--dry-run", harness.WriteInput(t, "new.csv", text)).Want(t, 1, unchecked)
+	as(writer, "replace", "ads-0000", "ads-0001").Want(t, 1, unchecked)
+	as(writer, "rename", "ads-0000", "ads-0001").Want(t, 1, "nothing was renamed")
 	wantCounts(t, n, admin, want)
 
 	t.Log("what is wrong with the last record replaces nothing, even if only the cluster knows")
@@ -121,7 +125,7 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	err := importer.Run(ctx, importer.Options{
-		URL: n.Base, As: dial.Credentials{Token: writer}, From: &source.File{From: strings.NewReader(text)}, Replace: true,
+		URL: n.Base, As: dial.Credentials{Token: writer}, From: &source.File{From: strings.NewReader(text)}, Replace: true, MaxShrink: new(importer.AnyShrink),
 		Out: watcher(func(line string) {
 			if line == "replaced \"ads-0002\"\n" {
 				interrupt()
@@ -137,7 +141,7 @@ func TestReplaceWithLittleRoom(t *testing.T) {
 	t.Log("from PostgreSQL, with room for just one more segment")
 	as(admin, "put", "u1", "news").Want(t, 0, "created")
 	const query = "SELECT 'p' || i, 'ads-000' || i % 10, now() + interval '1 day' FROM generate_series(1, 50) i"
-	as(writer, "import", "--replace", "--from", "postgres", "--dsn", database, "--query", query).Want(t, 0, "50 created")
+	as(writer, "import", "--replace", "--max-shrink", "100%", "--from", "postgres", "--dsn", database, "--query", query).Want(t, 0, "50 created")
 	for title := range want {
 		want[title] = 5
 	}

@@ -65,6 +65,15 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 	s.crm.Await(0)
 	s.put("buyers", "30d", "ed")
 	s.crm.Await(0, "ed")
+
+	t.Log("only a first round must not shrink a large segment")
+	importList(t, base, "readers", "u", 100).Want(t, 0, "100 created")
+	s.run("saved", "sync", "reachable", "--to", "readers", "--every", "1s").Want(t, 1, "from 100 members to 1")
+	s.run("saved", "put", "reading", "readers OR buyers").Want(t, 0, "saved")
+	harness.StartProcess(t, "follow", dir+"/out2", dir+"/err2", "saved", "sync", "reading", "--to", "copy", "--every", "100ms", "--url", base)
+	s.await(http.MethodGet, "/segments/copy/count", "", http.StatusOK, `"usersCount":104}`)
+	s.run("empty", "readers").Want(t, 0, "emptied")
+	s.await(http.MethodGet, "/segments/copy/count", "", http.StatusOK, `"usersCount":4}`)
 }
 
 func TestAnImportKeepsToThePaceOfTheCopy(t *testing.T) {

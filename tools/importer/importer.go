@@ -47,7 +47,7 @@ type Options struct {
 	FullSpeed   bool // the import does not wait for the copy in PostgreSQL to keep up
 	WaitForCopy bool // the import ends only when member lists have all of its records
 
-	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: any.
+	// MaxShrink is the percentage of its count that a segment may lose by Replace; nil: 25, unless it is small.
 	MaxShrink *float64
 }
 

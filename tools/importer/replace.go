@@ -94,13 +94,11 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	if err := m.lease.awaitNamed(); err != nil {
 		return interrupted(ctx, err)
 	}
-	for i := 0; i < len(titles) && m.o.MaxShrink != nil; i++ {
-		if _, err := m.compare(ctx, titles[i], func() (uint64, error) { return lists.members(titles[i]) }); err != nil {
-			return interrupted(ctx, err)
-		}
-	}
 	if err := m.tryReplacing(ctx, titles[0]); err != nil {
 		return err
+	}
+	if err := m.checkShrinks(ctx, lists); err != nil {
+		return interrupted(ctx, err)
 	}
 	if len(titles) == 1 || lists.latest.Expiry == 0 { // a single segment is not replaced either if one of its expiries is refused
 		return nil

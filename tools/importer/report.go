@@ -101,7 +101,6 @@ func (m *importer) remarks() {
 	if m.refused > importRefusedShown && m.refusals == nil {
 		fmt.Fprintf(m.output, "and %s: --refused FILE collects all of them\n", display.Counted(m.refused-importRefusedShown, "more refused record"))
 	}
-	m.tellLosses()
 }
 
 // defaultSegmentsMax is the default of cluster.segments_max.
@@ -172,7 +171,10 @@ func dryRun(ctx context.Context, o Options) (err error) {
 	}
 	if o.Replace {
 		m.warnOfSkipped(lists)
-		return lists.checkPeopled()
+		if err := lists.checkPeopled(); err != nil {
+			return err
+		}
+		return m.checkShrinksDry(ctx, lists)
 	}
 	return nil
 }

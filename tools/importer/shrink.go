@@ -10,8 +10,18 @@ import (
 	"headcount/tools/display"
 )
 
-// largeLoss is the percentage beyond which a replacement warns, unless [Options.MaxShrink] says what is too much.
-const largeLoss = 25
+// Without a limit of the user's own, a replacement may take a quarter from a segment. A small one may lose more, because a few
+// users who leave are a large part of it.
+const (
+	maxShrinkDefault  = 25
+	guardedMembersMin = 100
+)
+
+// AnyShrink is the limit that allows every replacement, so that no count is needed.
+const AnyShrink = 100.0
+
+// ErrShrinks is matched by the error of a replacement that would take too many members from its segment.
+var ErrShrinks = errors.New("the loss is too large")
 
 // change is what a replacement does to the count of a segment.
 type change struct {
@@ -19,38 +29,100 @@ type change struct {
 	before, after uint64
 }
 
-func (c change) lost() uint64 { return c.before - min(c.before, c.after) }
-
-func (c change) exceeds(percent float64) bool {
-	return float64(100*c.lost()) > percent*float64(c.before)
+// allowedShrink returns the percentage of its members that a segment may lose. limit is as [Options.MaxShrink].
+func allowedShrink(members uint64, limit *float64) float64 {
+	switch {
+	case members == 0, limit == nil && members < guardedMembersMin:
+		return AnyShrink
+	case limit == nil:
+		return maxShrinkDefault
+	}
+	return *limit
 }
 
-// losses is what the replacements of an import have done to the counts.
+// CheckShrink fails with [ErrShrinks] if a count would fall by more than a limit, which is as [Options.MaxShrink].
+func CheckShrink(title string, before, after uint64, limit *float64) error {
+	lost, allowed := before-min(before, after), allowedShrink(before, limit)
+	if float64(100*lost) <= allowed*float64(before) {
+		return nil
+	}
+	needed := (100*lost + before - 1) / before
+	return fmt.Errorf("%w: %q would go from %s to %d, and --max-shrink allows a loss of %g%%: if that is meant, give --max-shrink %d%%",
+		ErrShrinks, title, display.Counted(int64(before), "member"), after, allowed, needed)
+}
+
+// ExplainUncounted says what to do if a count that [CheckShrink] needs was forbidden. It returns any other error as it is.
+func ExplainUncounted(err error) error {
+	if hasStatus(err, http.StatusForbidden) {
+		return fmt.Errorf("%w; the loss cannot be checked without the counts: use a token that may read the segment too, or give --max-shrink 100%% to allow any loss", err)
+	}
+	return err
+}
+
+// losses is what an import knows of the counts that it replaces.
 type losses struct {
 	uncounted bool // the token may not read them
-	shrunk    int  // segments with a large loss
-	worst     change
 }
 
-// compare returns how a segment would change, and fails if that is beyond [Options.MaxShrink].
-func (m *importer) compare(ctx context.Context, title string, countNew func() (uint64, error)) (c change, err error) {
+func (m *importer) allowsAnyShrink() bool { return m.o.MaxShrink != nil && *m.o.MaxShrink == AnyShrink }
+
+// checkShrinks fails if one of the lists is too short for its segment.
+func (m *importer) checkShrinks(ctx context.Context, lists *lists) error {
+	if m.allowsAnyShrink() {
+		return nil
+	}
+	for _, title := range lists.spool.Keys() {
+		before, err := m.countNow(ctx, title)
+		if err != nil {
+			return ExplainUncounted(err)
+		}
+		if allowedShrink(before, m.o.MaxShrink) == AnyShrink {
+			continue // counting a list takes a pass over it
+		}
+		after, err := lists.members(title)
+		if err != nil {
+			return err
+		}
+		if err := CheckShrink(title, before, after, m.o.MaxShrink); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkShrinksDry is [importer.checkShrinks] for a dry run, which also works without a cluster.
+func (m *importer) checkShrinksDry(ctx context.Context, lists *lists) (err error) {
+	if !m.limits.areKnown() {
+		m.say("no node has answered, so the dry run has not checked by how much the segments would shrink")
+		return nil
+	}
+	if m.headcount, err = m.o.As.Dial(m.o.URL, client.Options{}); err != nil {
+		return err
+	}
+	defer m.headcount.Close()
+	return m.checkShrinks(ctx, lists)
+}
+
+// compare returns how a segment would change if its draft replaced it, and fails if that is beyond [Options.MaxShrink].
+func (m *importer) compare(ctx context.Context, title, drafted string) (c change, err error) {
 	if c.title = title; m.uncounted {
 		return c, nil
 	}
-	if c.before, err = m.headcount.Count(ctx, title, client.Linearizable()); err == nil {
-		c.after, err = countNew()
+	if c.before, err = m.countNow(ctx, title); err == nil {
+		c.after, err = m.countNow(ctx, drafted)
 	}
-	problem, _ := errors.AsType[*client.Problem](err)
-	switch forbidden := problem != nil && problem.Status == http.StatusForbidden; {
-	case forbidden && m.o.MaxShrink == nil:
-		m.uncounted, err = true, nil
-	case forbidden:
-		err = fmt.Errorf("--max-shrink needs a token that may read the segments too: %w", err)
-	case err == nil && m.o.MaxShrink != nil && c.exceeds(*m.o.MaxShrink):
-		err = fmt.Errorf("%q would go from %s to %d, and --max-shrink allows a loss of %g%%: check that the list is complete, or allow more",
-			title, display.Counted(int64(c.before), "member"), c.after, *m.o.MaxShrink)
+	switch {
+	case hasStatus(err, http.StatusForbidden) && m.allowsAnyShrink():
+		m.uncounted = true
+		return c, nil
+	case err != nil:
+		return c, ExplainUncounted(err)
 	}
-	return c, err
+	return c, CheckShrink(title, c.before, c.after, m.o.MaxShrink)
+}
+
+func (m *importer) countNow(ctx context.Context, title string) (uint64, error) {
+	return m.headcount.Count(ctx, title, client.Linearizable())
 }
 
 func (m *importer) tellReplaced(c change) {
@@ -59,21 +131,4 @@ func (m *importer) tellReplaced(c change) {
 		return
 	}
 	m.say("replaced %q: %s before, %d now", c.title, display.Counted(int64(c.before), "member"), c.after)
-	if m.o.MaxShrink == nil && c.exceeds(largeLoss) {
-		if m.shrunk++; c.lost() > m.worst.lost() {
-			m.worst = c
-		}
-	}
-}
-
-func (m *importer) tellLosses() {
-	switch {
-	case m.uncounted:
-		m.say("the old and new counts were not compared, because the token lacks the role read")
-	case m.shrunk > 0:
-		m.say("warning: %s shrank by more than %d%%, such as %q from %d members to %d: if the input was cut off, import the complete list; --max-shrink %[2]d%% refuses such input",
-			display.Counted(m.shrunk, "segment"), largeLoss, m.worst.title, m.worst.before, m.worst.after)
-	case m.o.DryRun && m.o.MaxShrink != nil:
-		m.say("--max-shrink was not checked, because a dry run does not compare the counts")
-	}
 }

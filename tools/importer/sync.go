@@ -51,9 +51,6 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 		if err != nil && !errors.Is(err, client.ErrUnknown) {
 			err = fmt.Errorf("%w; %q is as it was", interrupted(ctx, err), title)
 		}
-		if m.shrunk > 0 {
-			m.say("warning: %q shrank by more than %d%%: --max-shrink %[2]d%% would refuse such a sync", title, largeLoss)
-		}
 		return err
 	})
 }

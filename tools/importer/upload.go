@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 
-	"headcount/client"
 	"headcount/internal/draft"
 	"headcount/internal/errcode"
 	"headcount/internal/upload"
@@ -31,7 +30,7 @@ func (m *importer) replaceOne(ctx, requests context.Context, lists *lists, title
 	if m.listed() == before && !mayEmpty {
 		return errNobodyLeft
 	}
-	change, err := m.compare(requests, title, func() (uint64, error) { return m.countDraft(requests, drafted) })
+	change, err := m.compare(requests, title, drafted)
 	if err != nil {
 		return m.causeOf(requests, err)
 	}
@@ -48,10 +47,6 @@ func (m *importer) replaceOne(ctx, requests context.Context, lists *lists, title
 // listed counts the records so far that gave a member as of the upload's beginning.
 func (m *importer) listed() int64 {
 	return m.total.Created + m.total.Renewed + m.total.Unchanged + m.total.Superseded
-}
-
-func (m *importer) countDraft(ctx context.Context, title string) (uint64, error) {
-	return m.headcount.Count(ctx, title, client.Linearizable())
 }
 
 // causeOf prefers the end of the upload to an error that follows from it, such as a draft that looks too short.
