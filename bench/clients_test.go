@@ -10,6 +10,7 @@ import (
 
 func TestClientsAreMeasuredBesideRedisAndAnotherCheckout(t *testing.T) {
 	testenv.Long(t, "starts a cluster, and many interpreters")
+	testenv.NeedNodeJS(t)
 	for _, library := range []string{"/usr/lib/python3/dist-packages/redis", "/usr/share/nodejs/redis"} {
 		if _, err := os.Stat(library); err != nil || peers.RedisMissing() != "" {
 			testenv.Unavailable(t, os.ErrNotExist)

@@ -1,4 +1,4 @@
-// A Headcount client that needs only Node.js 18 or later. docs/CLIENTS.md explains its retries and its Writer.
+// A Headcount client that needs only Node.js 26 or later. docs/CLIENTS.md explains its retries and its Writer.
 // The client and the writer come first, and HTTP last. All times are in seconds.
 
 import net from "node:net";
@@ -516,8 +516,7 @@ class Backlog {
     }
     this.#open.entries.push(entry);
     this.#open.length += entry.line.length + 1;
-    if (!this.#latest.has(record.segment)) this.#latest.set(record.segment, new Map());
-    this.#latest.get(record.segment)?.set(record.ID, entry);
+    this.#latest.getOrInsertComputed(record.segment, () => new Map()).set(record.ID, entry);
     this.held[Number(entry.isRemoval)]++;
     if (this.#open.entries.length >= this.#batchMax) this.#seal();
   }
@@ -564,10 +563,10 @@ class Backlog {
     if (this.held[1] === 0) return;
     this.#seal();
     const removed = new Set();
-    for (const batch of [...this.sealed].reverse()) {
+    for (const batch of this.sealed.toReversed()) {
       /** @type {Entry[]} */
       const overtaken = [];
-      for (const entry of [...batch.entries].reverse()) {
+      for (const entry of batch.entries.toReversed()) {
         const membership = entry.line.split(/,"(?:expiresIn|remove|order)":|}$/, 1)[0]; // the line begins with the names
         if (entry.isRemoval) removed.add(membership);
         else if (removed.has(membership)) overtaken.push(entry);
@@ -716,7 +715,7 @@ class Sender {
    * @param {Batch} batch
    */
   #endOfDoubt(batch) {
-    const opposite = [...this.#givenUp.values()].filter(
+    const opposite = this.#givenUp.values().filter(
       ({ isOrdered, isRemoval, at }) => at + this.#lateSeconds > now() && batch.has(!isRemoval) && !(isOrdered && batch.isOrdered),
     );
     return Math.max(...opposite.map(({ at }) => at)) + this.#lateSeconds;
@@ -845,14 +844,13 @@ class Endpoint {
   /** @param {string} url */
   constructor(url) {
     this.url = String(url).trim().replace(/\/+$/, "");
-    const parts = /^https?:\/\//i.test(this.url) ? new URL(this.url) : undefined;
+    const parts = /^https?:\/\//i.test(this.url) && URL.parse(this.url);
     if (!parts || parts.username || parts.password || parts.search || parts.hash) {
       throw new TypeError("a URL is not of the form http://127.0.0.1:8000: it needs http or https, and takes no user and no query");
     }
     this.#parts = parts;
     this.#prefix = parts.pathname === "/" ? "" : parts.pathname;
-    this.#idle = idleConnections.get(parts.origin) ?? [];
-    idleConnections.set(parts.origin, this.#idle);
+    this.#idle = idleConnections.getOrInsert(parts.origin, []);
   }
 
   connect() {
@@ -903,7 +901,7 @@ class Connection {
         resolve();
       });
     });
-    this.#stream.on("data", (data) => (this.#receive ? this.#receive(data) : this.close()));
+    this.#stream.on("data", (/** @type {Buffer} */ data) => (this.#receive ? this.#receive(data) : this.close()));
     this.#stream.on("end", () => (this.#receive ? this.#receive(null) : this.close()));
     this.#stream.on("error", (error) => this.close(error));
     this.#stream.on("close", () => this.close());
@@ -959,7 +957,7 @@ class Connection {
    * @param {unknown} error
    */
   abort(error) {
-    if (this.#receive && this.#tcp.readyState === "open") this.#tcp.resetAndDestroy?.(); // from Node.js 18.3
+    if (this.#receive && this.#tcp.readyState === "open") this.#tcp.resetAndDestroy();
     this.close(error);
   }
 }

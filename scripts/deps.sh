@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the named programs, which the Go toolchain does not provide, if they are missing.
 #
-#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [npm] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
+#   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
 #                   [servers] [redis-clients] [pyflakes]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
@@ -14,8 +14,8 @@
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
 #   curl        to run the lines that the console and the tutorial offer
-#   npm         Node.js and npm: to check the types of the console and of the example client
-#   node, python  to run the example clients
+#   node        Node.js 26 with npm: to run its client and to check types. It is only checked for, because Debian's is older
+#   python      to run its client
 #   pip         Debian's pip and setuptools: to install the Python client without a network
 #   mypy, pyflakes  to check the Python client, and the programs that test it
 #   servers     uWSGI, Gunicorn, gevent and uvicorn: to test the Python client inside them
@@ -144,6 +144,15 @@ install_minio() {
     give_up "MinIO could not be built: put the program minio in PATH"
 }
 
+# internal/testenv asks for the same release.
+check_node() {
+  local release=26 found
+  found=$(node --version 2>/dev/null) || found=none
+  if ! [[ $found =~ ^v([0-9]+) && ${BASH_REMATCH[1]} -ge $release ]] || ! command -v npm >/dev/null; then
+    give_up "Node.js $release or later with npm is missing (found: $found): install it from https://nodejs.org, and put it in PATH"
+  fi
+}
+
 [[ $# -gt 0 ]] || set -- postgresql
 for wanted in "$@"; do
   case $wanted in
@@ -158,8 +167,7 @@ for wanted in "$@"; do
     prometheus) install_program Prometheus prometheus prometheus ;;
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
     curl) command -v curl >/dev/null || apt_install curl curl ;;
-    npm) command -v npm >/dev/null || apt_install "Node.js with npm" npm ;;
-    node) command -v node >/dev/null || apt_install Node.js nodejs ;;
+    node) check_node ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     pip) /usr/bin/python3 -c 'import setuptools, wheel, pip' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
     mypy) command -v mypy >/dev/null || apt_install mypy mypy ;;
@@ -170,6 +178,6 @@ for wanted in "$@"; do
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     strace) command -v strace >/dev/null || apt_install strace strace ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, npm, node, python, pip, mypy, pyflakes, servers, redis-clients, ext4, faketime, strace or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, node, python, pip, mypy, pyflakes, servers, redis-clients, ext4, faketime, strace or minio" ;;
   esac
 done

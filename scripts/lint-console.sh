@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/../api/console"
 
-../../scripts/deps.sh npm
+../../scripts/deps.sh node
 [[ node_modules/.package-lock.json -nt package-lock.json ]] || npm ci --ignore-scripts --no-audit --no-fund
 node_modules/.bin/tsc
 node_modules/.bin/tsc --project ../../examples

@@ -32,7 +32,7 @@ func TestGeneratedClientsPostAndCount(t *testing.T) {
 		}
 	})
 	t.Run("openapi-typescript", func(t *testing.T) {
-		harness.Installed(t, "npm")
+		harness.Installed(t, "node")
 		runIn(t, root, "scripts/lint-openapi.sh")
 		if printed := runIn(t, root, "node", "scripts/openapi/node_modules/client.mjs", base); printed != "2\n" {
 			t.Errorf("it prints %q", printed)

@@ -40,6 +40,9 @@ jobs:
         with:
           fetch-depth: 0 # the checks of compatibility build the last release
           persist-credentials: false
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       # The runner's user owns the checkout, and git refuses root a repository of another user.
       - run: chown -R root:root .
       - run: CI=1 ${{ matrix.command }}

@@ -56,7 +56,10 @@ export function show(element, ...children) {
   while (element.childNodes.length > wanted.length) element.lastChild?.remove();
 }
 
-/** @type {(value: Cell | undefined) => Attributes} */
+/**
+ * @param {Cell | undefined} value
+ * @returns {Attributes}
+ */
 const cellClass = (value) => (typeof value === "number" ? { class: "number" } : {});
 
 /** @param {Cell[]} cells */

@@ -56,7 +56,9 @@ func movePorts(page string, first int) string {
 func needPrograms(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
+		if program == "node" {
+			testenv.NeedNodeJS(t)
+		} else if _, err := exec.LookPath(program); err != nil {
 			testenv.Unavailable(t, err)
 		}
 	}

@@ -40,7 +40,7 @@ func TestTheExampleClientsInstall(t *testing.T) {
 	testenv.Long(t, "needs pip and npm")
 	t.Parallel()
 	const python = "/usr/bin/python3" // Debian's, for which scripts/deps.sh installs what pip would download
-	needPrograms(t, "npm", python)
+	needPrograms(t, "node", "npm", python)
 	if err := exec.Command(python, "-c", "import setuptools, wheel, pip").Run(); err != nil {
 		testenv.Unavailable(t, err)
 	}

@@ -32,6 +32,9 @@ func GetenvInt(t testing.TB, name string, otherwise int) int {
 // Installed returns the path of a program, or skips the test.
 func Installed(t *testing.T, program string) string {
 	t.Helper()
+	if program == "node" {
+		testenv.NeedNodeJS(t)
+	}
 	path, err := exec.LookPath(program)
 	if err != nil {
 		if path, err = exec.LookPath("/usr/sbin/" + program); err != nil {
