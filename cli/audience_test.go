@@ -113,7 +113,7 @@ func TestAudiencesAndLookupsOfARealNode(t *testing.T) {
 		{"changes|--newest|--follow", exitUsage, "", "cannot be combined with --newest"},
 		{"changes|--format|csv|--cursor-file|cursor", exitUsage, "", "or CSV"},
 		{"changes|--format|csv|--limit|1", exitUsage, "", "or CSV"},
-		{"lookup", exitUsage, "", "ID... is missing"},
+		{"lookup", exitUsage, "", "ID is missing"},
 	} {
 		var out, errs bytes.Buffer
 		status := Main(t.Context(), strings.Split(c.args, "|"), &out, &errs)

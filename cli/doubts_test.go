@@ -1,41 +1,89 @@
 package cli
 
 import (
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
 	"strings"
+	"sync"
 	"testing"
 )
 
-func TestADoubtStopsARemovalBeforeItsFirstWrite(t *testing.T) {
+func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 	node := serveEmpty(t)
-	late := "id,status\n" + strings.Repeat("ann,approved\n", 60_000) + "bob,cancelled\n"
+	const adds = "--expires-in 1d"
+	late := "id,status\n" + strings.Repeat("ann,approved\ncy,approved\n", 30_000) + "bob,cancelled\n"
 	for _, c := range []struct{ text, flags, advice string }{
 		{"id,contact_id\nann,bob\n", "--remove", "--columns"},
-		{"id,contact_id,gone\nann,bob,true\n", "--remove-if gone --expires-in 1d", "--columns"},
+		{"id,contact_id\n1,cy\n", adds + " --replace", "--columns"},
+		{"id,who\n1,cy@example.com\n", adds, "--columns"},
+		{"id,contact_id,remove\nann,bob,true\n", adds, "--columns"},
+		{"id,contact_id,gone\nann,bob,true\n", adds + " --remove-if gone", "--columns"},
 		{late, "--remove", "--all-records"},
-		{"id,unsubscribed\nann,t\nbob,f\n", "--remove", "--where"},
+		{late, adds, "--all-records"},
+		{"id\n" + strings.Repeat("cy\n", 60_000) + "9.91214E+15\n", adds, "--verbatim"},
 		{" id \n-----\n ann\n(1 row)\n", "--remove", "--csv"},
-		{"id,unsubscribed\ncy,f\nann,t\n", "--remove-if unsubscribed=true --expires-in 1d", "add the value to --remove-if"},
-		{"id,unsubscribed\ncy,0\nann,1.0\n", "--remove-if unsubscribed=ja --expires-in 1d", "add the value to --remove-if"},
+		{"id,unsubscribed\nann,t\nbob,f\n", "--remove", "--where"},
+		{"id,unsubscribed\ncy,f\nann,t\n", adds + " --remove-if unsubscribed=true", "add the value to --remove-if"},
+		{"id,unsubscribed\ncy,0\nann,1.0\n", adds + " --remove-if unsubscribed=ja", "add the value to --remove-if"},
 	} {
 		importText(t, "id\nann\nbob\n", "--segment", "s", "--expires-in", "1d")
-		for _, dry := range []string{"--dry-run", ""} {
-			status, said := importText(t, c.text, strings.Fields("--segment s "+c.flags+" "+dry)...)
-			wantSaid(t, status, said, exitFailed, c.advice)
-		}
+		args := strings.Fields("--segment s " + c.flags)
+		status, said := importText(t, c.text, append(args, "--dry-run")...)
+		wantSaid(t, status, said, exitFailed, c.advice)
+		status, said = importText(t, c.text, args...)
+		wantSaid(t, status, said, exitFailed, c.advice)
+		status, said = runOnPipe(t, c.text, append([]string{"import", "-"}, args...)...)
+		wantSaid(t, status, said, exitFailed, c.advice)
 		node.wantMembers(t, members{"s": "ann bob"})
 	}
+
+	t.Run("but not at the status of opt-outs", func(t *testing.T) {
+		status, said := importText(t, "email,status\nann,unsubscribed\nbob,cleaned\n", "--segment", "optout")
+		wantSaid(t, status, said, exitOK, "2 created")
+		status, said = importText(t, "email,status\ncy,unsubscribed\ndi,subscribed\n", "--segment", "optout")
+		wantSaid(t, status, said, exitFailed, "--where", "nothing was imported")
+	})
 }
 
-func TestAPlainImportWarnsOfADoubt(t *testing.T) {
-	serveEmpty(t)
-	for text, advice := range map[string]string{
-		"id,contact_id\n1,bob\n":                   "--columns",
-		"id,who\n1,bob@example.com\n":              "--columns",
-		"id,status\nann,approved\nbob,cancelled\n": "--where",
-		" id \n-----\n ann\n(1 row)\n":             "--csv",
-	} {
-		status, said := importText(t, text, "--segment", "s", "--expires-in", "1d")
-		wantSaid(t, status, said, exitOK, "warning", advice)
+// runOnPipe runs a command whose standard input is a pipe with this text.
+func runOnPipe(t *testing.T, text string, args ...string) (status int, said string) {
+	t.Helper()
+	from, to, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		defer to.Close()
+		io.WriteString(to, text) // the command may stop before the end
+	})
+	stdin := os.Stdin
+	os.Stdin = from
+	var out strings.Builder
+	status = Main(t.Context(), args, &out, &out)
+	os.Stdin = stdin
+	from.Close()
+	writing.Wait()
+	return status, out.String()
+}
+
+func TestAdviceAboutAFileIsText(t *testing.T) {
+	t.Chdir(t.TempDir())
+	advice := regexp.MustCompile(`--(?:remove-if|where|columns) \S.*?(?: or |; )`)
+	for _, form := range []string{"id,unsubscribed\nu1,\"%s\"\n", "id,\"unsubscribed %s\"\nu1,1\n", "id,\"until %s\"\nu1,2027-03-01\n"} {
+		for _, planted := range []string{"\x1b[2J", "'$(touch ran)'", "`touch ran`"} {
+			_, said := runOnText(t, "import", fmt.Sprintf(form, planted), "--dry-run", "--url", "unusable://", "--segment", "s", "--expires-in", "1d")
+			flags := advice.FindAllString(said, -1)
+			for _, flag := range flags {
+				exec.CommandContext(t.Context(), "sh", "-c", "true "+flag).Run()
+			}
+			if _, err := os.Stat("ran"); err == nil || len(flags) == 0 || strings.Contains(said, "\x1b") {
+				t.Fatalf("%q", said)
+			}
+		}
 	}
 }
 
@@ -58,11 +106,9 @@ func TestMarksOfRemovalsAsDatabasesWriteThem(t *testing.T) {
 func TestAnEmptyFlagIsNotAnAbsentOne(t *testing.T) {
 	node := serveEmpty(t)
 	importText(t, "id\nann\n", "--segment", "s", "--expires-in", "1d")
-	for _, command := range []string{"rm ann --suppress=", "put bob s --expires-in=", "erase file --columns=", "import file --remove --segment=", "import file --remove-if="} {
+	for _, command := range []string{"rm ann --suppress=", "put bob s --expires-in=", "erase file --columns=", "import file --segment=", "import file --remove-if="} {
 		wantExit(t, command, exitUsage, "is empty, so nothing was changed")
 	}
-	status, said := importText(t, "id,segment\nann,s\n", "--segment=", "--expires-in", "1d")
-	wantSaid(t, status, said, exitOK, "warning", "--segment is empty")
 	node.wantMembers(t, members{"s": "ann"})
 }
 

@@ -15,7 +15,6 @@ import (
 	"headcount/client"
 	"headcount/internal/record"
 	"headcount/tools/importer"
-	"headcount/tools/source"
 )
 
 const suppressUsage = "for how long new memberships of an erased user are ignored: never (the suppression never ends), a `length` such as 90d, or none; an erasure needs it"
@@ -136,10 +135,10 @@ To take users out of one segment only, use headcount import --remove.`
 
 func eraseCommand() *cobra.Command {
 	var (
-		o              importer.EraseOptions
-		flags          fileFlags
-		from, suppress string
-		asJSON         bool
+		o        importer.EraseOptions
+		flags    listFlags
+		suppress string
+		asJSON   bool
 	)
 	c := &cobra.Command{
 		Use: "erase FILE...", Short: "erase the users who are listed in files from all segments and PostgreSQL",
@@ -155,7 +154,7 @@ func eraseCommand() *cobra.Command {
 			if asJSON {
 				o.Out = c.ErrOrStderr()
 			}
-			receipt, err := eraseFiles(c.Context(), o, flags, from, paths)
+			receipt, err := eraseFiles(c.Context(), o, flags, paths)
 			if asJSON && receipt != nil {
 				err = errors.Join(err, json.NewEncoder(c.OutOrStdout()).Encode(receipt))
 			}
@@ -166,40 +165,21 @@ func eraseCommand() *cobra.Command {
 	c.Long = c.Short + "\n\n" + eraseHelp
 	f := c.Flags()
 	urlFlag(c, &o.URL, &o.As)
-	f.StringVar(&from, "from", "", "`format` of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
 	f.StringVar(&suppress, "suppress", "", suppressUsage)
 	f.BoolVar(&o.WaitForCopy, "wait", false, "wait until PostgreSQL has deleted the users' rows, and fail if a row remains")
 	f.BoolVar(&asJSON, "json", false, "print a receipt as JSON, without any user ID; all other output goes to standard error")
 	f.BoolVar(&o.DryRun, "dry-run", false, "read and check the input, show the first IDs, and erase nobody")
 	f.StringVar(&o.Refused, "refused", "", "write the refused records to this `file`, with the reasons")
-	f.StringVar(&flags.columns, "columns", "", "`name` of the column with the IDs, if it is not recognized")
-	flags.defineReading(f)
+	flags.define(f)
 	return c
 }
 
-func eraseFiles(ctx context.Context, o importer.EraseOptions, flags fileFlags, from string, paths []string) (*importer.Receipt, error) {
-	if !isFileFormat(from) {
-		return nil, wrongUsage("--from %q: say csv, xlsx, parquet, ndjson or copy, or leave it out", from)
-	}
-	like, err := flags.source(from, time.UTC)
-	if err != nil {
-		return nil, err
-	}
-	if len(like.Columns) > 1 {
-		return nil, wrongUsage("--columns %q: name only the column with the IDs, because the users are erased from all segments", flags.columns)
-	}
-	like.IDsOnly = true
-	files, err := source.OpenFiles(ctx, paths, *like)
+func eraseFiles(ctx context.Context, o importer.EraseOptions, flags listFlags, paths []string) (*importer.Receipt, error) {
+	files, err := flags.open(ctx, paths, o.Options)
 	if err != nil {
 		return nil, err
 	}
 	defer files.Close()
-	if name := files.Unfinished(); name != "" {
-		return nil, fmt.Errorf("%s shows that a job or a copy has not finished, so users may be missing; nobody was erased: wait for the job to finish, or delete that path if it is a leftover", name)
-	}
-	if err := checkInputs(files, o.Options); err != nil {
-		return nil, err
-	}
 	o.From, o.File = files, files.Only()
 	return importer.Erase(ctx, o)
 }

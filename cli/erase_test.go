@@ -50,7 +50,7 @@ func TestAFileErasesItsUsersOrNobody(t *testing.T) {
 		{name: "a column that chooses", text: "email,Erase\nann@example.com,no\nBOB,yes\n", refusal: "--where"},
 		{name: "a column of lists", text: "email,list\nBOB,other\n", refusal: "import --remove"},
 		{name: "two columns of IDs", text: "id,email\n7,BOB\n", refusal: "--columns NAME"},
-		{name: "a display name", text: "email\nBob <BOB>\n", refusal: "more than the address"},
+		{name: "a display name", text: "email\nBob <BOB>\n", refusal: "something around it"},
 		{name: "only a header", text: "email\n", refusal: "no IDs"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

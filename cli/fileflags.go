@@ -25,6 +25,8 @@ type fileFlags struct {
 	where                         []source.Condition
 	lowerCase, verbatim, remove   bool
 	allRecords                    bool
+
+	optOuts bool // the cluster says that the segment is protected
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
@@ -57,9 +59,9 @@ func (r *fileFlags) defineReading(f *pflag.FlagSet) {
 	f.StringVar(&r.escapes, "escapes", "", "`style` of the backslash escapes in a CSV: mysql, spark, snowflake or none (default: detected)")
 	f.StringVar(&r.sheet, "sheet", "", "`name` of the sheet to read in a workbook (default: the first visible one)")
 	f.Func("where", "`condition` that a record must meet: COLUMN=VALUE or COLUMN!=VALUE; may be repeated", r.addCondition)
-	f.BoolVar(&r.allRecords, "all-records", false, "use every record, even if the input suggests that only some are meant: a spreadsheet has hidden rows, a column has statuses such as approved and rejected, or the files lie in folders such as deleted=true and deleted=false")
+	f.BoolVar(&r.allRecords, "all-records", false, "use every record, even if the input suggests that only some are meant: a spreadsheet has hidden rows, a column says unsubscribed or has statuses such as approved and rejected, or the files lie in folders such as deleted=true and deleted=false")
 	f.BoolVar(&r.lowerCase, "lower-case", false, "convert IDs to lower case, as for email addresses")
-	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL or undefined")
+	f.BoolVar(&r.verbatim, "verbatim", false, "take IDs and titles as they are: keep surrounding spaces and invisible characters, and accept names such as 17.0, NULL, <ann@example.com> or Ann@Example.com")
 }
 
 func (r *fileFlags) addCondition(text string) error {
@@ -77,7 +79,7 @@ func (r *fileFlags) addCondition(text string) error {
 func (r *fileFlags) source(from string, zone *time.Location) (*source.File, error) {
 	s := &source.File{Format: source.Format(from), Escapes: source.Escapes(r.escapes), Where: r.where, Sheet: r.sheet, OrderBy: r.orderBy, Notes: new(source.Notes)}
 	s.Values = source.Values{Instants: timeparse.Parser{Zone: zone}, Segment: r.segment, LowerCase: r.lowerCase, Verbatim: r.verbatim, Separators: r.separators}
-	s.AllRecords = r.allRecords
+	s.AllRecords, s.OptOuts = r.allRecords, r.optOuts
 	if r.columns != "" {
 		if s.Columns = strings.Split(r.columns, ","); len(s.Columns) > 5 {
 			return nil, wrongUsage("--columns %q: name at most five, separated by commas: ID, segment, expiry, removal, lifetime", r.columns)

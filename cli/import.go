@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"reflect"
@@ -24,7 +25,7 @@ type importFlags struct {
 
 const importHelp = `FILE may be a file, a folder, a zip archive, s3://BUCKET/KEY, or - for standard input. The command detects the format,
 and recognizes columns with names such as id, segment, expires_at and expires_in, so most imports need no flag.
-Try a new file with --dry-run first. See docs/IMPORT.md.`
+It checks all input before its first write, and stops if it may have misread a file. Try a new file with --dry-run first. See docs/IMPORT.md.`
 
 const importExample = `  headcount import --dry-run users.csv
   headcount import users.csv
@@ -40,15 +41,10 @@ func importCommand() *cobra.Command {
 		Use: "import [FILE...]", Short: "load memberships from files or from a PostgreSQL table", Example: importExample,
 		RunE: func(c *cobra.Command, path []string) error {
 			o.Out = c.OutOrStdout()
-			if c.Flags().Changed("remove") || c.Flags().Changed("remove-if") {
-				if err := refuseEmptyFlags(c); err != nil {
-					return err
-				}
-			}
-			warnOfEmptyFlags(c)
 			return importUsers(c.Context(), o, flags, path)
 		},
 	}
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return refuseEmptyFlags(c) }
 	c.Long = c.Short + "\n\n" + importHelp
 	f := c.Flags()
 	f.StringVar(&flags.from, "from", "", "`source`: postgres, or the format of FILE (- for standard input): csv, xlsx, parquet, ndjson or copy (default: detected, except copy)")
@@ -102,8 +98,8 @@ func importUsers(ctx context.Context, o importer.Options, flags importFlags, pat
 		o.From = &source.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
 		return importer.Run(ctx, o)
 	}
-	if f := &flags.file; f.expiresIn == "" && f.segment != "" && !f.remove && importer.IsProtected(ctx, o, f.segment) {
-		f.expiresIn = record.NeverText
+	if f := &flags.file; f.segment != "" && !f.remove && importer.IsProtected(ctx, o, f.segment) {
+		f.expiresIn, f.optOuts = cmp.Or(f.expiresIn, record.NeverText), true
 	}
 	return importFiles(ctx, o, flags, at, path)
 }

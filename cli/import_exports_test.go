@@ -97,12 +97,12 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 		},
 		{name: "a misspelt field", args: "--columns user_id,segment,validto", text: validTo, status: exitFailed, says: []string{`no field "validto"`}},
 		{name: "that field", args: "--columns user_id,segment,valid_to", text: validTo, counts: counts{"trial": 1}, lives: lives{"u1": time.Until(later)}},
-		{name: "that field unnamed", text: validTo, says: []string{"warning", "valid_to", "--columns"}, counts: counts{"trial": 2}},
-		{name: "that field and a default", args: e, text: validTo, says: []string{"warning", "--columns ,,valid_to"}, counts: counts{"trial": 2}},
+		{name: "that field unnamed", text: validTo, status: exitFailed, says: []string{"--columns ,,valid_to"}},
+		{name: "that field and a default", args: e, text: validTo, status: exitFailed, says: []string{"--columns ,,valid_to"}},
 		{name: "that field left unread", args: e + "--columns ,,-", text: validTo, counts: counts{"trial": 2}},
 		{
 			name: "such a column and a default", args: e, text: "id,segment,age,valid_to\nu1,trial,31,\nu2,trial,32,2020-06-01\n",
-			says: []string{"warning", "line 3", "--columns ,,valid_to"}, counts: counts{"trial": 2},
+			status: exitFailed, says: []string{"line 3", "--columns ,,valid_to"},
 		},
 		{
 			name: "a lifetime where the expiry is empty", text: "id,segment,expired_segment,expires_in\nu1,s,LATER,1h\nu2,s,,90d\n",
@@ -110,11 +110,11 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 		},
 		{
 			name: "segments beside segment", text: `{"ID":"u1","segment":"a","expiresIn":3600,"segments":["x"]}`,
-			says: []string{"warning", `"segments" is not read`}, counts: counts{"a": 1},
+			status: exitFailed, says: []string{"may both be the segment"},
 		},
 		{name: "another segment", args: e + "--segment s", text: "email,title\nu1,Dr.\n", status: exitFailed, says: []string{`"--columns ,-"`}},
 		{name: "another segment, left out", args: e + "--segment s --columns ,-", text: "email,title\nu1,Dr.\n", counts: counts{"s": 1}},
-		{name: "segments beside the option", args: e + "--segment s", text: "id,segments\nu1,x\n", says: []string{"warning", `"segments" is not read`}, counts: counts{"s": 1}},
+		{name: "segments beside the option", args: e + "--segment s", text: "id,segments\nu1,x\n", says: []string{`"segments" is not read`}, counts: counts{"s": 1}},
 		{name: "a comma among IDs", args: e + "--segment s --header id", text: "u1\nu2\nu3,foo\n", status: exitFailed, says: []string{"line 3"}, counts: counts{"s": 2}},
 		{name: "lists between tabs", args: e + "--split-segments tab", text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},
 		{name: "lists between escaped tabs", args: e + `--split-segments |\t`, text: "id,segment\nu1,tab\tbat\n", counts: counts{"tab": 1, "bat": 1}},
@@ -128,13 +128,16 @@ func TestExportsOfOtherPrograms(t *testing.T) {
 			status: exitFailed, says: []string{`no column "validto"`},
 		},
 		{
-			name: "lists in cells", args: e, text: cells, says: []string{"warning", "line 2", "--split-segments ','"},
+			name: "lists in cells", args: e, text: cells, status: exitFailed, says: []string{"line 2", "--split-segments ,"}, counts: counts{"sports": 1},
+		},
+		{
+			name: "titles that only look like lists", args: e + "--verbatim", text: cells,
 			counts: counts{"sports,news": 1, "sports": 1, "news|garden": 1, "{sports,garden}": 1, `["news","sports"]`: 1},
 		},
 		{name: "lists that are split", args: e + "--split-segments ,|", text: cells, counts: counts{"sports": 4, "news": 3, "garden": 2}},
 		{
-			name: "lists with another separator left", args: e + "--split-segments ,", text: cells, says: []string{"warning", "line 4", "--split-segments ',|'"},
-			counts: counts{"sports": 4, "news": 2, "garden": 1, "news|garden": 1},
+			name: "lists with another separator left", args: e + "--split-segments ,", text: cells, status: exitFailed, says: []string{"line 4", "--split-segments ',|'"},
+			counts: counts{"sports": 4, "news": 2, "garden": 1},
 		},
 		{
 			name: "a mailing list's tags", args: e + "--columns Email~Address,TAGS --split-segments ,",
@@ -143,7 +146,7 @@ a@example.com,A,"2026-02-12 17:59:31","""vip"",""news"""
 b@example.com,B,"2026-02-13 17:59:31","""vip"""
 c@example.com,C,"2026-02-13 17:59:31",
 `,
-			says: []string{"warning", "OPTIN_TIME", "skipped 1 record with an empty list"}, counts: counts{"vip": 2, "news": 1},
+			says: []string{"skipped 1 record with an empty list"}, counts: counts{"vip": 2, "news": 1},
 		},
 		{
 			name: "Spark's arrays", text: `{"user_id":"u1","segments":["sports","all"],"expires_at":"LATERT00:00:00.000Z"}
@@ -159,11 +162,11 @@ c@example.com,C,"2026-02-13 17:59:31",
 		},
 		{
 			name: "those traits unsplit", args: e + "--header id,segment", text: "1000001\t501,502\n1000002\t501\n",
-			says: []string{"warning", "--split-segments ','"}, counts: counts{"501,502": 1, "501": 1}, lives: lives{"1000001": 30 * day},
+			status: exitFailed, says: []string{"--split-segments ,"}, counts: counts{"501": 1},
 		},
 		{
 			name: "an ad server's blocks", args: e + "--header id,segment --delimiter ;", text: "7000000000000000001;501:1440,502:0\n7000000000000000003;502:-1\n",
-			says: []string{"warning", "looks like a list"}, counts: counts{"501:1440,502:0": 1, "502:-1": 1},
+			status: exitFailed, says: []string{"looks like a list"}, counts: counts{"502:-1": 1},
 		},
 		{
 			name: "a job title", args: e, text: "email,name,title\na@example.com,A,Engineer\nb@example.com,B,Director\n",
@@ -171,7 +174,7 @@ c@example.com,C,"2026-02-13 17:59:31",
 		},
 		{
 			name: "a header among the IDs", args: e + "--segment s --header id", text: "user_id\nu1\nu2\n",
-			says: []string{"warning", `"user_id"`, "leave out --header"}, counts: counts{"s": 3},
+			status: exitFailed, says: []string{`"user_id"`, "leave out --header"}, counts: counts{"s": 2},
 		},
 		{
 			name: "MySQL", args: e + headed, text: `"u1","sports","LATER 10:00:00"
@@ -209,7 +212,16 @@ u4,sports,LATERT10:00:00.000Z
 		{name: "far ahead, in a dry run", args: "--dry-run", text: forever, status: exitFailed, says: []string{"line 2", "--cap-expiry"}},
 		{name: "far ahead, in a dry run without a node", args: "--dry-run --url http://127.0.0.1:1", text: forever, says: []string{"warning", "line 2", "--cap-expiry"}},
 		{name: "far ahead", text: forever, status: exitFailed, says: []string{": its expiry is too far ahead", "by default)\n", "nothing was imported", "warning", "--cap-expiry"}},
-		{name: "a user who is called as the column", args: "--dry-run --segment s --expires-in 1d", text: "id\na\nid\nb\n", says: []string{"warning", "skipped as a repeated header"}},
+		{name: "a user who is called as the column", args: "--dry-run --segment s --expires-in 1d", text: "id\na\nid\nb\n", says: []string{"skipped line 3, which repeats the header"}},
+		{name: "that user verbatim", args: e + "--segment s --verbatim", text: "id\na\nid\n", status: exitFailed, says: []string{"another name"}, counts: counts{"s": 1}},
+		{name: "points between thousands", text: "id;segment;expires_in\nu1;s;86.400\nu2;s;3600.5\n", status: exitFailed, says: []string{"thousands"}, counts: counts{"s": 1}},
+		{name: "a lifetime that is not read", args: e, text: "id,segment,TTL\nu1,s,3600\n", status: exitFailed, says: []string{"--columns ,,,,TTL"}},
+		{name: "a date ahead under a foreign name", args: e, text: "id,segment,Ablauf\nu1,s,2020-01-01\nu2,s,LATER\n", status: exitFailed, says: []string{"--columns ,,Ablauf"}},
+		{name: "times of events and phone numbers", args: e, text: "user_id,segment,created_at,seen,phone\nu1,s,2020-01-01,13/02/2021,2025550123\n", counts: counts{"s": 1}},
+		{name: "times of events as expiries", text: "id,segment,expiry\nu1,s,2020-01-01\n", status: exitFailed, says: []string{"all memberships had expired"}},
+		{name: "titles in two cases", args: e, text: "id,segment\nu1,optout\nu2,Optout\n", status: exitFailed, says: []string{`"optout" and "Optout"`, "--verbatim"}},
+		{name: "titles in two forms", args: e, text: "id,segment\nu1,caf\u00e9\nu2,cafe\u0301\n", status: exitFailed, says: []string{`"caf\u00e9" and "cafe\u0301"`}},
+		{name: "those are meant", args: e + "--verbatim", text: "id,segment\nu1,us\nu2,US\n", counts: counts{"us": 1, "US": 1}},
 		{name: "never, in a dry run", args: "--dry-run --expires-in never", text: "id,segment\nu1,optout\n", says: []string{`"optout" never expires`, "1 record will never expire"}},
 		{name: "far ahead, capped", args: "--cap-expiry 400d", text: forever, counts: counts{"forever": 1}, lives: lives{"u1": 400 * day}},
 		{ // a reply names 100

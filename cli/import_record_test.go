@@ -42,7 +42,7 @@ func drawRecords(random *rand.Rand, n int) (records []drawn) {
 	at := func(days int) time.Time { return time.Now().AddDate(0, 0, days).Truncate(time.Hour) }
 	for i := range n {
 		r := drawn{values: map[string]string{}}
-		r.values[record.KeyID] = name(fmt.Sprint("u", i), fmt.Sprint("<ü>", i), fmt.Sprint("u", i-random.IntN(4)))
+		r.values[record.KeyID] = name(fmt.Sprint("u", i), fmt.Sprint("u<ü>", i), fmt.Sprint("u", i-random.IntN(4)))
 		if random.IntN(3) > 0 {
 			r.values[record.KeySegment] = title()
 		} else {

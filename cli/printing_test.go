@@ -13,8 +13,8 @@ import (
 func TestMessagesEscapeControlCharactersAndDataStaysExact(t *testing.T) {
 	const title, description = "a\u202eb", "x\u009b2J"
 	serveWith(t, "id,segment\nann,sports\n")
-	printed(t, "", "put|ann|"+title+"|--expires-in|1d")
-	printed(t, "", `saved|put|fans|"`+title+`"|--description|`+description)
+	printed(t, "put|ann|"+title+"|--expires-in|1d")
+	printed(t, `saved|put|fans|"`+title+`"|--description|`+description)
 	folder := t.TempDir()
 	if err := os.Symlink("nowhere", filepath.Join(folder, "b\x1b[2J\n.csv")); err != nil {
 		t.Fatal(err)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -12,16 +11,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"headcount/client"
 	"headcount/internal/access"
 )
 
 // printed runs a command whose arguments are separated by |, and wants it to succeed.
-func printed(t *testing.T, input, args string) (out, errs string) {
+func printed(t *testing.T, args string) (out, errs string) {
 	t.Helper()
 	var o, e strings.Builder
 	root := headcount()
-	root.SetIn(strings.NewReader(input))
 	root.SetOut(&o)
 	root.SetErr(&e)
 	root.SetArgs(strings.Split(args, "|"))
@@ -33,7 +30,7 @@ func printed(t *testing.T, input, args string) (out, errs string) {
 
 func TestReadingFromARealNode(t *testing.T) {
 	serveWith(t, "id,segment\nann,sports\nbob,sports\nbob,spa day\nbob,sp$(x)\n")
-	printed(t, "", "saved|put|fans|sports")
+	printed(t, "saved|put|fans|sports")
 
 	t.Run("a title that is none gets one warning", func(t *testing.T) {
 		for title, says := range map[string]string{"typo": `"typo" has no members`, "fans": `"fans" is a saved audience`, "a AND b": "looks like an expression"} {
@@ -43,18 +40,10 @@ func TestReadingFromARealNode(t *testing.T) {
 				`audience|sports AND NOT "%s"`: "2\n", `rank|"%s"`: "SEGMENT", `saved|put|other|"%s"|--replace`: "saved\n",
 			} {
 				args = fmt.Sprintf(args, title)
-				if out, errs := printed(t, "", args); !strings.HasPrefix(out, output) || !strings.Contains(errs, says) || strings.Count(errs, "\n") != 1 {
+				if out, errs := printed(t, args); !strings.HasPrefix(out, output) || !strings.Contains(errs, says) || strings.Count(errs, "\n") != 1 {
 					t.Errorf("headcount %s: %q, errors %q", args, out, errs)
 				}
 			}
-		}
-	})
-
-	t.Run("lookup reads standard input", func(t *testing.T) {
-		out, _ := printed(t, "\ufeffann\r\n\r\n"+strings.Repeat("-\n", 1000)+"bob", "lookup|-|--json")
-		var reply struct{ Users []client.User }
-		if err := json.Unmarshal([]byte(out), &reply); err != nil || len(reply.Users) != 1002 || len(reply.Users[0].Segments) != 1 || len(reply.Users[1001].Segments) != 3 {
-			t.Errorf("%v, %d users in %.200s", err, len(reply.Users), out)
 		}
 	})
 
@@ -81,7 +70,7 @@ func TestReadingFromARealNode(t *testing.T) {
 			"serve|--config|":                  files,
 			"dev|--data|":                      directories,
 		} {
-			if out, _ := printed(t, "", cobra.ShellCompNoDescRequestCmd+"|"+args); out != strings.ReplaceAll(want, "|", "\n")+"\n" {
+			if out, _ := printed(t, cobra.ShellCompNoDescRequestCmd+"|"+args); out != strings.ReplaceAll(want, "|", "\n")+"\n" {
 				t.Errorf("%s is completed with %q, want %s", args, out, want)
 			}
 		}

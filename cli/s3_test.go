@@ -77,7 +77,7 @@ func TestImportFromS3(t *testing.T) {
 		server.Put(t, fmt.Sprintf("many/%d.csv", i), fmt.Appendf(nil, "id,segment,note\nu%d,many,%0500d\n", i, 0))
 	}
 	var requests atomic.Int64
-	server.Refuse(t, func(*http.Request) bool { return requests.Add(1) > 2*many+3 })
+	server.Refuse(t, func(*http.Request) bool { return requests.Add(1) > 3*many+3 })
 	imports("@many/", exitOK, "", counts{"many": many})
 
 	// The download fails within a segment's title. The part of the row that came must not be posted.

@@ -119,10 +119,10 @@ func TestRowSecurityCausesErrors(t *testing.T) {
 		CREATE TABLE source AS SELECT generate_series(1, 100) AS n; GRANT SELECT ON source TO nodes;
 		ALTER TABLE source ENABLE ROW LEVEL SECURITY; CREATE POLICY half ON source USING (n <= 50)`)
 	const query = `SELECT 'u' || n, 'half', 'never' FROM source`
-	a.command("import", "--from", "postgres", "--dsn", a.dsn, "--query", query).Want(t, 0, "warning: row-level security")
+	a.command("import", "--from", "postgres", "--dsn", a.dsn, "--query", query).Want(t, 1, "row_security=on")
+	a.command("import", "--from", "postgres", "--dsn", a.dsn+"&row_security=on", "--query", query).Want(t, 0, "")
 	a.awaitNumber(`SELECT count(*) FROM users`, 50)
-	a.command("verify", "--dsn", a.dsn, "--query", query).Want(t, 0, "")
-	a.command("import", "--from", "postgres", "--dsn", a.dsn+"&row_security=off", "--query", query).Want(t, 1, "row-level security")
+	a.command("verify", "--dsn", a.dsn+"&row_security=on", "--query", query).Want(t, 0, "")
 }
 
 // The shards alone want more than PgBouncer's 20 connections.

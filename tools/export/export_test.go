@@ -41,7 +41,7 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 			t.Fatal(err)
 		}
 		var read []string
-		err = (&source.File{From: strings.NewReader(b.String()), Values: source.Values{Verbatim: !forSpreadsheets}}).Read(t.Context(), "", func(f source.Found) error {
+		err = (&source.File{From: strings.NewReader(b.String()), Values: source.Values{Verbatim: true}}).Read(t.Context(), "", func(f source.Found) error {
 			if f.Problem != "" {
 				t.Errorf("%+v", f)
 			}

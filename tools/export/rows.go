@@ -171,7 +171,8 @@ func (x *exporter) eachRow(ctx context.Context, tx pgx.Tx, take func(compare.Row
 	if x.All {
 		sql = sqlAll
 	}
-	return source.OwnTable(x.DSN, sql).Sorted(ctx, tx, nil, func(f source.Found) error {
+	table := source.Table{DSN: x.DSN, Query: sql, Zone: time.UTC}
+	return table.Sorted(ctx, tx, nil, func(f source.Found) error {
 		if f.Problem != "" {
 			return fmt.Errorf("%s: %s", f.Place, f.Problem)
 		}

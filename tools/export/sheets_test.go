@@ -12,12 +12,12 @@ import (
 )
 
 // wantImported reads a file in which each segment repeats its ID.
-func wantImported(t *testing.T, file string, verbatim bool, want ...string) (warnings string) {
+func wantImported(t *testing.T, file string, verbatim bool, want ...string) {
 	t.Helper()
 	var got []string
 	from := source.File{From: strings.NewReader(file), Values: source.Values{Verbatim: verbatim}, Notes: new(source.Notes)}
 	err := from.Read(t.Context(), "", func(f source.Found) error {
-		if got, warnings = append(got, f.ID), warnings+f.Warning; f.Problem != "" || f.Segment != f.ID {
+		if got = append(got, f.ID); f.Problem != "" || f.Segment != f.ID {
 			t.Errorf("%+v", f)
 		}
 		return nil
@@ -25,7 +25,6 @@ func wantImported(t *testing.T, file string, verbatim bool, want ...string) (war
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("%v: got %q, want %q", err, got, want)
 	}
-	return warnings
 }
 
 func TestNamesSurviveASpreadsheet(t *testing.T) {
@@ -91,9 +90,6 @@ func TestExportsOfEarlierReleasesKeepTheirNames(t *testing.T) {
 		file.WriteString(cell + "," + cell + ",1830000000\n")
 	}
 	for _, begin := range []string{"", "\ufeff"} {
-		warnings := wantImported(t, begin+file.String(), false, "'90s", "'q'", "''a", "'7", "'", "1/2", "=1", "'=1", "007", "NaN")
-		if !strings.Contains(warnings, `"'90s" keeps its apostrophe`) { // it may be a new one whose header was changed
-			t.Error(warnings)
-		}
+		wantImported(t, begin+file.String(), true, "'90s", "'q'", "''a", "'7", "'", "1/2", "=1", "'=1", "007", "NaN")
 	}
 }

@@ -2,7 +2,7 @@ package importer
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"slices"
 	"time"
 
@@ -61,9 +61,18 @@ func (m *importer) passOn(f *source.Found) {
 	if f.Note != "" {
 		m.say("%s", f.Note)
 	}
-	if f.Warning != "" {
-		m.say("warning: %v", m.o.named(fmt.Errorf("%s: %s", entryOf(f).place, f.Warning)))
+}
+
+// checkOutcome fails if all of the input came to nothing, which is more likely a misreading than meant.
+func (m *importer) checkOutcome() error {
+	switch p := source.ProgressOf(m.o.From); {
+	case m.resumed:
+	case p.Records == 0 && (p.Unwanted > 0 || p.UnwantedFiles > 0):
+		return errors.New("no record meets --where, so nothing was changed: check the spelling of its values, and repeat the flag to give several")
+	case m.read > 0 && int64(m.total.Expired) == m.read:
+		return errors.New("all memberships had expired, so nothing was imported: if the expiry column holds the times of events, add the lifetime to those times, or say --columns ,,- and --expires-in")
 	}
+	return nil
 }
 
 // rejected takes note of a record that has passed the checks, and that the cluster refuses.

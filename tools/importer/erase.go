@@ -12,7 +12,6 @@ import (
 	"headcount/client"
 	"headcount/internal/wait"
 	"headcount/tools/display"
-	"headcount/tools/source"
 )
 
 // EraseOptions says which users [Erase] erases. Of the Options, Erase uses URL, As, From, File, Refused, DryRun and Out.
@@ -47,7 +46,6 @@ func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 		return nil, err
 	}
 	defer m.headcount.Close()
-	m.erases = true
 	if o.Refused != "" {
 		if m.refusals, err = openRefusals(o.Refused, false); err != nil {
 			return nil, err
@@ -56,7 +54,11 @@ func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 	}
 	e := &eraser{importer: m, suppress: o.Suppress, users: newUserSet()}
 	defer e.users.spool.Close()
-	if err := e.readUsers(ctx); err != nil {
+	err = m.readUsers(ctx, e.users.add)
+	if err == nil && m.read == 0 {
+		err = errors.New("the input has no IDs")
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w; nobody was erased", err)
 	}
 	if o.DryRun {
@@ -75,36 +77,6 @@ func Erase(ctx context.Context, o EraseOptions) (_ *Receipt, err error) {
 	}
 	_ = e.headcount.Settle(ctx) // or a request that was given up could erase what is added next; all are erased even if it is interrupted
 	return &e.receipt, err
-}
-
-func (e *eraser) readUsers(ctx context.Context) error {
-	e.show(e.newBar(ctx, "reading"), nil)
-	err := source.ReadLabelled(ctx, e.o.From, "", func(f source.Found) error {
-		e.read++
-		if e.read%importRecordsMax == 0 {
-			e.advance(importRecordsMax)
-		}
-		e.passOn(&f)
-		if f.Problem != "" {
-			return e.refuse(entryOf(&f), f.Problem)
-		}
-		if e.o.DryRun && e.read-e.refused <= dryRunShown {
-			e.say("%q", f.ID)
-		}
-		e.trimmed += f.Trimmed
-		return e.users.add(f.ID)
-	})
-	e.hideBar()
-	e.remarks()
-	switch {
-	case err != nil:
-		return e.o.named(interrupted(ctx, err))
-	case e.refused > 0:
-		return fmt.Errorf("refused records: %d: correct them, or leave them out with --where", e.refused)
-	case e.read == 0:
-		return errors.New("the input has no IDs")
-	}
-	return nil
 }
 
 func (e *eraser) eraseAll(ctx context.Context) error {

@@ -58,7 +58,8 @@ type Options struct {
 // state file it continues near the point where it ended, and may report some refused records
 // again. Without one it starts from the beginning.
 //
-// Refused records do not stop it. They are reported, and the error at the end says how many.
+// It reads files twice, so that a doubt about them stops it before its first write. Refused records do not stop it.
+// They are reported, and the error at the end says how many.
 //
 // With Replace it reads the whole source before it posts anything, into a temporary file if the source is large. It then
 // needs an upload, and posts nothing if a proxy blocks that.
@@ -106,9 +107,9 @@ func (m *importer) postAll(ctx context.Context) (err error) {
 	if m.o.Replace {
 		return m.replace(ctx)
 	}
-	if files, ok := m.o.From.(*source.Files); ok && !m.resumed {
-		if err := files.FindDoubt(ctx); err != nil {
-			return fmt.Errorf("%w; nothing was imported", m.o.named(err))
+	if files, ok := m.o.From.(*source.Files); ok && !m.resumed && !m.o.Stream {
+		if err := m.precheck(ctx, files); err != nil {
+			return err
 		}
 	}
 	return m.add(ctx)
@@ -179,7 +180,7 @@ func (m *importer) add(ctx context.Context) error {
 	}
 	switch m.refused {
 	case 0:
-		return nil
+		return m.checkOutcome()
 	case m.state.Records + m.window.filling.problems:
 		return fmt.Errorf("refused records: %d; nothing was imported", m.refused)
 	}
@@ -225,10 +226,8 @@ type importer struct {
 	written map[string]bool // the titles of its segments and drafts, for WaitForCopy
 	resumed bool            // an earlier run has written some of the records
 
-	turn         sync.Mutex // of a stream's reader and of [importer.sendInTime]
-	superseded   sync.Once  // see [importer.warnOfSuperseded]
-	becameStream sync.Once  // see [importer.isStream]
-	removedIn    []string   // the first titles of removals
+	turn      sync.Mutex // of a stream's reader and of [importer.sendInTime]
+	removedIn []string   // the first titles of removals
 
 	lease   *lease
 	window  window
@@ -240,7 +239,7 @@ type importer struct {
 	limits limits // only of a dry run
 
 	answered bool // a node has answered
-	erases   bool // its records are users: see [Erase]
+	onlyIDs  bool // its records are users: see [importer.readUsers]
 	checks
 	losses
 }
@@ -304,7 +303,7 @@ func (m *importer) refuse(e entry, why string) error {
 			place = m.o.File + ": " + place
 		}
 		names := "ID " + shortened(e.ID)
-		if !m.erases {
+		if !m.onlyIDs {
 			names += ", segment " + shortened(e.Segment)
 		}
 		m.say("refused: %s: %s: %s", place, names, why)

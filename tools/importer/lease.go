@@ -205,7 +205,7 @@ func (m *importer) tellLater(ctx context.Context) error {
 
 // writeAll writes within the upload, if there is one. Several goroutines may call it.
 func (m *importer) writeAll(ctx context.Context, read time.Time, changes iter.Seq[client.Change]) (client.BulkResult, error) {
-	if m.isStream() {
+	if m.o.Stream {
 		return m.headcount.WriteHeld(ctx, read, changes)
 	}
 	if m.lease.upload != nil {

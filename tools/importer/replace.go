@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,6 @@ func (m *importer) replace(ctx context.Context) error {
 	err = m.replaceAll(ctx, lists, titles)
 	m.hideBar()
 	m.report(time.Since(began))
-	m.warnOfSkipped(lists)
 	m.warnOfLateTitle()
 	if err == nil {
 		_ = m.tellLater(ctx) // each replacement has checked the upload
@@ -74,12 +74,13 @@ func (m *importer) tellOfAbsent(ctx context.Context, lists *lists) {
 	}
 }
 
-// warnOfSkipped tells of segments that keep their members, though the source may say that all have left.
-func (m *importer) warnOfSkipped(lists *lists) {
+// checkSkipped fails if a segment would keep its members, though the source may say that all have left.
+func (m *importer) checkSkipped(lists *lists) error {
 	titles := slices.Sorted(maps.Keys(source.ProgressOf(m.o.From).Skipped))
 	if titles = slices.DeleteFunc(titles, func(title string) bool { return lists.byTitle[title] != nil }); len(titles) > 0 {
-		m.say("warning: --where skipped all records of %s, such as %q, so the old members stay: %s", display.Counted(len(titles), "segment"), titles[0], adviceEmpty)
+		return fmt.Errorf("--where skips all records of %s, such as %q, whose old members would stay: leave such a segment out with a condition on its title; %s", display.Counted(len(titles), "segment"), titles[0], adviceEmpty)
 	}
+	return nil
 }
 
 // checkLists says why the lists should not replace their segments. It also asks the cluster whether the token may replace
@@ -88,7 +89,7 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	if m.refused > 0 {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}
-	if err := lists.checkPeopled(); err != nil {
+	if err := cmp.Or(lists.checkPeopled(), m.checkSkipped(lists)); err != nil {
 		return err
 	}
 	if err := m.lease.awaitNamed(); err != nil {

@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,17 +55,14 @@ func (m *importer) counted(n int64) string {
 
 func (m *importer) remarks() {
 	p := source.ProgressOf(m.o.From)
-	if p.Warning != "" {
-		fmt.Fprintf(m.output, "warning: %s\n", p.Warning)
+	if p.Note != "" {
+		fmt.Fprintln(m.output, p.Note)
 	}
 	if p.UnwantedFiles > 0 {
 		fmt.Fprintf(m.output, "skipped %s because of --where\n", display.Counted(p.UnwantedFiles, "file"))
 	}
 	if p.Unwanted > 0 {
 		fmt.Fprintf(m.output, "skipped %s because of --where\n", display.Counted(p.Unwanted, "record"))
-	}
-	if p.Records == 0 && (p.Unwanted > 0 || p.UnwantedFiles > 0) {
-		fmt.Fprintln(m.output, "warning: no record meets --where: check the spelling of its values, and repeat the flag to give several")
 	}
 	if n := p.EmptyLists; n > 0 {
 		fmt.Fprintf(m.output, "skipped %s with an empty list of segments\n", display.Counted(n, "record"))
@@ -77,9 +75,6 @@ func (m *importer) remarks() {
 	}
 	if m.total.Superseded > 0 {
 		fmt.Fprintf(m.output, "left out %s that newer writes or erasures have superseded\n", m.counted(m.total.Superseded))
-	}
-	if m.total.Expired > 0 && m.total.Created+m.total.Renewed+m.total.Unchanged == 0 {
-		fmt.Fprintln(m.output, `warning: all memberships had expired, so none counts: if the expiry column holds the times of events, add the lifetime to those times, or say "--columns ,,-" and --expires-in`)
 	}
 	if m.trimmed > 0 {
 		fmt.Fprintf(m.output, "cut the spaces around %s: --verbatim keeps them\n", display.Counted(m.trimmed, "name"))
@@ -170,11 +165,10 @@ func dryRun(ctx context.Context, o Options) (err error) {
 		return fmt.Errorf("refused records: %d", m.refused)
 	}
 	if o.Replace {
-		m.warnOfSkipped(lists)
-		if err := lists.checkPeopled(); err != nil {
+		if err := cmp.Or(lists.checkPeopled(), m.checkSkipped(lists)); err != nil {
 			return err
 		}
 		return m.checkShrinksDry(ctx, lists)
 	}
-	return nil
+	return m.checkOutcome()
 }

@@ -33,9 +33,6 @@ func (m *importer) post(ctx context.Context, entries []entry, read time.Time) (c
 	}
 	m.pace.note(result.Version, len(entries))
 	m.goesOn()
-	if result.Superseded > 0 {
-		m.warnOfSuperseded(entries)
-	}
 	if m.o.Replace && slices.ContainsFunc(result.Rejections, isSegmentsFull) {
 		return result, errSegmentsFull
 	}

@@ -80,6 +80,37 @@ func (s *Set) Covers(path string) bool {
 	return false
 }
 
+// KeepPipes copies what each pipe gives to a temporary file, and returns the size of the copies. For guard, see [List].
+func (s *Set) KeepPipes(guard func(io.Reader) io.Reader) (total int64, _ error) {
+	for i := range s.Parts {
+		part := &s.Parts[i]
+		if !part.IsPipe {
+			continue
+		}
+		pipe, err := part.Open()
+		if err == nil {
+			err = s.keep(part, guard(pipe))
+		}
+		if err != nil {
+			return total, err
+		}
+		total += part.Size
+	}
+	return total, nil
+}
+
+// keep has a part read from a copy of a pipe.
+func (s *Set) keep(part *Part, pipe io.Reader) error {
+	file, size, err := copyAside(pipe)
+	if err != nil {
+		return err
+	}
+	s.closers = append(s.closers, file)
+	part.Open = func() (io.ReadCloser, error) { return borrowed{io.NewSectionReader(file, 0, size)}, nil }
+	part.Size, part.OnDisk, part.IsPipe = size, true, false
+	return nil
+}
+
 // Close closes the archives, pipes and temporary files.
 func (s *Set) Close() {
 	for _, c := range s.closers {
@@ -218,11 +249,8 @@ func (l *lister) addPipe(ctx context.Context, part Part, pipe io.Reader) error {
 		l.Parts = append(l.Parts, part)
 		return nil
 	}
-	file, size, err := copyAside(from)
-	if err != nil {
+	if err := l.keep(&part, from); err != nil {
 		return fmt.Errorf("%s: %w", part.Name, err)
 	}
-	l.closers = append(l.closers, file)
-	part.Size, part.Open = size, func() (io.ReadCloser, error) { return borrowed{io.NewSectionReader(file, 0, size)}, nil }
 	return l.addFile(ctx, part)
 }

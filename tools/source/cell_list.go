@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+
+	"headcount/internal/shell"
 )
 
 // splitCell calls title with each title of a cell that holds a list, and returns why it is none, or "".
@@ -101,6 +103,17 @@ func listSeparator(title string) string {
 	for i := range len(title) {
 		if c := title[i]; c == '|' || c == ';' || c == ',' && (!strings.HasPrefix(title[i:], ", ") || strings.Count(title, ",") > 1 || title[0] == '"') {
 			return title[i : i+1]
+		}
+	}
+	return ""
+}
+
+// doubtList returns why one of the titles in a cell may be several, or "".
+func (f *File) doubtList(titles []string) string {
+	for _, title := range titles {
+		// A title that has one of the separators was in quotes.
+		if separator := listSeparator(title); separator != "" && !strings.Contains(f.Separators, separator) {
+			return fmt.Sprintf("its segment looks like a list: say --verbatim if it is one title, or else --split-segments %s", shell.Quote(f.Separators+separator))
 		}
 	}
 	return ""

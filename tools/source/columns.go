@@ -167,7 +167,7 @@ var (
 
 // marksRecords reports whether a column, by its name, says which records are to go.
 func marksRecords(column string) bool {
-	return isMarkColumn(column) || namesChoice.MatchString(plainName(column))
+	return markOf(column) != record.NoMark || namesChoice.MatchString(plainName(column))
 }
 
 // columnsUsage shows how --columns is written for the file.
@@ -182,7 +182,7 @@ func (f *File) columnsUsage() string {
 func (f *File) checkMeantForAll(column string, r role, hasRole bool) error {
 	const goOn = "choose records with --where, or name the column of the IDs with --columns if you mean all records"
 	switch {
-	case !f.IDsOnly && !f.Remove, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
+	case !f.IDsOnly && !f.Remove, f.Lookup, len(f.Columns) > 0, slices.Contains(f.whereColumns(), column):
 	case hasRole && r == roleRemove, marksRecords(column):
 		return fmt.Errorf("the column %q seems to mark some records, but the users of all records would be removed: use import --remove-if, %s", column, goOn)
 	case f.IDsOnly && (hasRole && r == roleSegment || namesGroup.MatchString(plainName(column))):
@@ -230,8 +230,7 @@ func (f *File) layoutOf(names []string) (layout, error) {
 	if missing := f.lacking(names, at); missing != "" {
 		return at, fmt.Errorf("there is no column %s among %.200q: say which is which with %s", missing, names, f.columnsUsage())
 	}
-	f.took(names, at)
-	return at, nil
+	return at, f.took(names, at)
 }
 
 // lacking says which columns a table lacks, in words that go on after "no column". It is "" if the table has those

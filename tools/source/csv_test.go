@@ -4,6 +4,7 @@ import (
 	"encoding/csv"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -13,10 +14,13 @@ import (
 	"headcount/tools/source"
 )
 
-// read returns ID@segment of each membership of a file, "refused" for the others, and the error that ends it.
+var oddName = regexp.MustCompile(`^its \w+ (looks like a list|has something around it)`)
+
+// read returns ID@segment of each membership of a file, "refused" for the others, and the error that ends it. It shows how
+// fields are cut, so a name with commas or quotes counts as read.
 func read(t *testing.T, f *source.File) (got []string, err error) {
 	err = f.Read(t.Context(), "", func(found source.Found) error {
-		if got = append(got, found.ID+"@"+found.Segment); found.Problem != "" {
+		if got = append(got, found.ID+"@"+found.Segment); found.Problem != "" && !oddName.MatchString(found.Problem) {
 			got[len(got)-1] = "refused"
 		}
 		return nil
@@ -160,14 +164,16 @@ func TestAMisplacedQuoteMattersWhereItIsRead(t *testing.T) {
 }
 
 func TestTheDelimiterOfAFileWithoutAHeader(t *testing.T) {
+	const tie = "[] the first line fits --header with both the delimiter ',' and the delimiter %q: say which it is with --delimiter"
 	for text, want := range map[string]string{
 		"1\t5,6\n2\t7,8\n":      "[1@5,6 2@7,8] <nil>",
-		"u1,\tsports\n":         "[u1@sports] <nil>",
+		"u1,\tsports\n":         fmt.Sprintf(tie, '\t'),
 		"1,New York\n":          "[1@New York] <nil>",
-		"auth0|1,a\n":           "[auth0|1@a] <nil>",
+		"auth0|1,a\n":           fmt.Sprintf(tie, '|'),
+		"auth0|1,a\n2,b\n":      "[auth0|1@a 2@b] <nil>",
 		"\"1\";\"a,b\"\n":       "[1@a,b] <nil>",
 		"1,a\n2\t3,b\n4,c\n":    "[1@a 2\t3@b 4@c] <nil>",
-		"1;5,6\n2;5\n3;5,6,7\n": "[] the first line fits --header with both the delimiter ',' and the delimiter ';': say which it is with --delimiter",
+		"1;5,6\n2;5\n3;5,6,7\n": fmt.Sprintf(tie, ';'),
 	} {
 		if got, err := read(t, headless(text, "id", "segment")); fmt.Sprint(got, " ", err) != want {
 			t.Errorf("%q: %q, %v; want %s", text, got, err, want)

@@ -78,10 +78,8 @@ func (f *File) fitDelimiter(head []byte, format Format) (rune, header, error) {
 	case best == 0:
 		return 0, h, err
 	case best == '\t' || rival == 0:
-	case rivalRows > bestRows:
+	case rivalRows >= bestRows:
 		return 0, h, fmt.Errorf("the first line fits --header with both the delimiter %q and the delimiter %q: say which it is with --delimiter", best, rival)
-	case rivalRows == bestRows:
-		f.Notes.warn(warnDelimiter, "%q is taken for the delimiter, but %q would give the same number of columns: say which it is with --delimiter", best, rival)
 	}
 	return best, h, nil
 }

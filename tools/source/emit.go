@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 )
 
 // emitter hands the records of one file to an import, whatever the file's format.
@@ -51,18 +50,16 @@ func (e *emitter) emit(r *rawRecord, number int64) error {
 		e.file.Notes.countUnwanted()
 		return nil
 	}
-	if e.file.doubtPsql(r); r.doubt != "" {
-		return fmt.Errorf("%s%d: %w", e.unit, r.line, r.doubt)
+	if r.doubt != nil {
+		return e.stop(r, r.doubt)
 	}
 	var found Found
 	titles, err := e.file.read(&found, r, e.titles[:0])
 	if e.titles = titles; err != nil {
-		return fmt.Errorf("%s%d: %w", e.unit, r.line, err)
+		return e.stop(r, err)
 	}
 	if found.Problem != "" {
 		titles = append(titles[:0], found.Segment)
-	} else if !r.listed {
-		e.warnOfLists(titles)
 	}
 	e.file.Notes.count(len(titles))
 	for i, title := range titles {
@@ -71,8 +68,8 @@ func (e *emitter) emit(r *rawRecord, number int64) error {
 		} else if i == 0 {
 			e.locate(&found, r.line, number-1)
 		}
-		if found.Order != "" && found.Problem == "" {
-			e.file.Notes.watchOrder(&found)
+		if err := e.compare(&found, r); err != nil {
+			return e.stop(r, err)
 		}
 		e.file.Notes.handOver(&found)
 		if err := e.take(found); err != nil {
@@ -83,6 +80,28 @@ func (e *emitter) emit(r *rawRecord, number int64) error {
 	return nil
 }
 
+// compare returns the doubt that a membership raises beside the earlier ones.
+func (e *emitter) compare(found *Found, r *rawRecord) error {
+	f := e.file
+	if f.Notes == nil || found.Problem != "" || f.IDsOnly {
+		return nil
+	}
+	if !f.Verbatim {
+		if err := f.Notes.spellings.add(found.Segment); err != nil {
+			return err
+		}
+	}
+	if found.Order != "" {
+		return f.watchOrder(found, r)
+	}
+	return nil
+}
+
+// stop puts the place of a record in front of the error that it has caused.
+func (e *emitter) stop(r *rawRecord, err error) error {
+	return fmt.Errorf("%s%d: %w", e.unit, r.line, err)
+}
+
 func (e *emitter) locate(found *Found, line int, number int64) {
 	if found.Place, found.Mark = e.place, e.file.markPrefix; e.file.labelled && line > 0 {
 		found.line, found.number = int64(line), number
@@ -90,17 +109,4 @@ func (e *emitter) locate(found *Found, line int, number int64) {
 	}
 	found.Place += strconv.Itoa(line)
 	found.Mark += strconv.FormatInt(number, 10)
-}
-
-func (e *emitter) warnOfLists(titles []string) {
-	f := e.file
-	if !f.Notes.wants(warnList) || f.Verbatim || f.Segment != "" {
-		return
-	}
-	for _, title := range titles {
-		// A title that has one of the separators was in quotes.
-		if separator := listSeparator(title); separator != "" && !strings.Contains(f.Separators, separator) {
-			f.Notes.warn(warnList, "the segment %.130q looks like a list, and is taken for one title: if it is a list, say --split-segments '%s'", title, f.Separators+separator)
-		}
-	}
 }

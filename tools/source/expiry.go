@@ -40,6 +40,9 @@ var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
 // expiry returns when the memberships of a record end, 0 for the cluster's default. A lifetime serves where there is no
 // expiry.
 func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, err error) {
+	if text := cmp.Or(trim(r.texts[roleExpiry]), trim(r.texts[roleLifetime])); isSheetError(text) {
+		return 0, fmt.Sprintf("its expiry is %s, the error of a formula: correct the sheet, and save it again", text), nil
+	}
 	var end record.End
 	if r.hasInstant {
 		if end.Expiry = timeparse.RoundUp(r.expiresAt); end.Expiry < timeparse.Earliest {
@@ -54,6 +57,9 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 	end.Expiry = orNever(end.Expiry)
 	now := int64(0)
 	if text := valueOf(r.texts[roleLifetime]); text != "" && end.Expiry == 0 {
+		if (r.inTable || r.isText[roleLifetime]) && !v.Verbatim && hasThousandsPoint(text) {
+			return 0, fmt.Sprintf("its lifetime %s may have a point between thousands, and would be read as less than 1000 seconds: write it without separators, or say --verbatim if that is a decimal point", text), nil
+		}
 		if end.Lifetime, now = lifetime(text), time.Now().Unix(); end.Lifetime == 0 {
 			return 0, fmt.Sprintf("its lifetime %.40q %s", text, record.ReasonLifetime), nil
 		}

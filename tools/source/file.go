@@ -36,15 +36,18 @@ type File struct {
 	Where      []Condition // that a record must meet to be read
 	OrderBy    string      // the column with the time or the sequence number of each record; "": none
 	Sheet      string      // of a workbook; "": the first
-	AllRecords bool        // records are meant although they are hidden, or differ in a status
+	AllRecords bool        // records are meant although they are hidden, say no, or differ in a status
 	Stream     bool        // the records come one by one, so only the first lines tell how they are written
-	Notes      *Notes      // shared by the files of an import; nil: no [Found] has a note or a warning
+	Notes      *Notes      // shared by the files of an import; nil: no [Found] has a note, and no record is compared with earlier ones
+	OptOuts    bool        // the segment holds those who have left, so a record that says no is meant
 	Values
 
 	// At most one of these is set.
 	Remove   bool     // every record ends its memberships
 	RemoveIf *Removal // which values in the column of the removal do that; nil: true does, and false does not
-	IDsOnly  bool     // a record is a user to erase: it has an ID, and no segment
+	IDsOnly  bool     // a record is a user to erase or to look up: it has an ID, and no segment
+
+	Lookup bool // with IDsOnly: nothing is written, so any table will do, and a list needs no header
 
 	// What the names of its folders say.
 	endsByFolder bool // they give the expiry, or a removal
@@ -111,18 +114,19 @@ func (f *File) Read(ctx context.Context, mark string, take func(Found) error) er
 	return f.emitter("line", take).emitAll(ctx, from, after, halved)
 }
 
-var errEmptyFile = errors.New("the file is empty")
+// ErrEmptyFile is the error of a file with neither a header nor a record.
+var ErrEmptyFile = errors.New("the file is empty")
 
 // open finds out what the file is by its head.
 func (f *File) open(text io.Reader, head []byte) (records, error) {
 	begin, format := bytes.TrimSpace(head), f.formatOf(head)
 	switch {
 	case len(begin) == 0 && format != JSON && f.Header == nil:
-		return nil, errEmptyFile
+		return nil, ErrEmptyFile
 	case f.Format == AnyFormat && format == CSV && arrayBelow.Match(begin):
 		return nil, errors.New("line 1 stands above a JSON array, and is not JSON: remove what is around the array")
 	case format == JSON:
-		return openObjects(text, head, &objects{file: f, unread: unread{}})
+		return openObjects(text, head, &objects{file: f})
 	}
 	return f.table(text, head, format)
 }

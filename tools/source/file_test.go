@@ -57,8 +57,6 @@ func TestFilesAreReadAsProgramsWriteThem(t *testing.T) {
 		"spaces before quotes":       "id, segment, expired_segment\n\"u1\", \"sports\", 1830000000\n",
 		"two files in one":           head + "u1,sports,1830000000\n" + head + "зоя,sports,1830000000\n",
 		"psql --csv":                 head + "u1,sports,2027-12-28 15:20:00+02\n",
-		"segments beside a name":     "user_id,segment_name,segments,expiry\nu1,sports,x,1830000000\n",
-		"segments in capitals":       "ID,Segment,Segments,Expiry\nu1,sports,x,1830000000\n",
 		"a lifetime too":             "id,segment,expires_at,expires_in\nu1,sports,1830000000,30 days or so\n",
 		"bars":                       "id|segment|expired_segment\nu1|sports|1830000000\n",
 		"a shell":                    "id segment expires\nu1 sports 1830000000\n",
@@ -142,7 +140,7 @@ func TestAFileThatMayMeanTwoThingsStopsAnImport(t *testing.T) {
 		"i\x00d\x00,\x00":                        {"line 1", "UTF-16"},
 		gzipped(head + "u1,a,1830000000\n")[:50]: {"gzip", "complete"},
 		"[{\"id\":\"u1\",\"segment\":\"a\"},\n{]": {"line 1, or soon after", "malformed"},
-		"[{\"id\":\"u1\",\"segment\":\"a\"}\n":    {"line", "not closed"},
+		"[{\"id\":\"u1\",\"segment\":\"a\"}\n":    {"line", "incomplete"},
 		"[{\"id\":\"u1\",\"segment\":\"a\"}]\n{}": {"line 2", "follows"},
 	} {
 		err := file(source.AnyFormat, text, time.UTC).Read(t.Context(), "", func(source.Found) error { return nil })

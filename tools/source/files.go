@@ -68,11 +68,6 @@ func (f *Files) Unfinished() string { return f.set.Unfinished }
 
 func (f *Files) notes() *Notes { return f.like.Notes }
 
-// HasPipe reports whether a file can be read only once, and may never end.
-func (f *Files) HasPipe() bool {
-	return slices.ContainsFunc(f.set.Parts, func(p parts.Part) bool { return p.IsPipe })
-}
-
 // Covers reports whether a path is one of the files, or in one of the folders.
 func (f *Files) Covers(path string) bool { return f.set.Covers(path) }
 
@@ -116,7 +111,7 @@ func (f *Files) readParts(ctx context.Context, mark string, take func(Found) err
 		switch mark = ""; {
 		case refusal != nil:
 			return refusal
-		case errors.Is(err, errEmptyFile): // Spark writes one for a task without rows
+		case errors.Is(err, ErrEmptyFile): // Spark writes one for a task without rows
 			empty++
 		case err != nil:
 			return fmt.Errorf("%s: %w", part.Name, err)

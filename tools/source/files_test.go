@@ -299,14 +299,14 @@ func TestParquetTimesWithoutAZoneAreInThatOfTheImport(t *testing.T) {
 	}
 	tree{
 		"1": asParquet(t, local{"local", 1830003600_000}), "2": asParquet(t, day{"day", 1830000000 / 86400}),
-		"3": asParquet(t, seconds{"seconds", new(int64(1830000007))}, seconds{"null", nil}),
+		"3": asParquet(t, seconds{"seconds", new(int64(1830000007))}, seconds{"unset", nil}),
 		"4": asParquet(t, listRow{ID: new(int64(1)), Expiry: fileEnd}),
 		"5": asParquet(t, utc{"year 1", time.Time{}.UnixMilli()}),
 	}.enter(t)
 	like := withEnd
 	like.Segment, like.Instants.Zone = "s", berlin(t)
 	wantShort(t, "times", inShort(readFiles(t, like, "", ".")),
-		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, null s, 1 s, ./5: row 1: its expiry 0001-01-01T00:00:00Z is before the year 2000: give the time at which the membership ends", int64(at("2027-12-27T23:00:00Z"))))
+		fmt.Sprintf("local s, day s until %d, seconds s until 1830000007, unset s, 1 s, ./5: row 1: its expiry 0001-01-01T00:00:00Z is before the year 2000: give the time at which the membership ends", int64(at("2027-12-27T23:00:00Z"))))
 }
 
 func TestWhatCannotBeReadIsNamed(t *testing.T) {
@@ -355,14 +355,14 @@ func TestEveryFormatComesThroughAPipe(t *testing.T) {
 	}
 }
 
-func TestAnUnreadTimestampOfParquetIsWarnedOf(t *testing.T) {
+func TestAnUnreadTimestampOfParquetIsADoubt(t *testing.T) {
 	tree{"a": asParquet(t, struct {
 		ID, Segment string
 		ValidTo     time.Time
 	}{"u1", "s", fileEnd})}.enter(t)
 	like := withEnd
 	like.Notes = new(source.Notes)
-	if all, err := readFiles(t, like, "", "a"); len(all) != 1 || !strings.Contains(all[0].Warning, "--columns ,,ValidTo") {
+	if all, err := readFiles(t, like, "", "a"); len(all) != 0 || !strings.Contains(fmt.Sprint(err), "--columns ,,ValidTo") {
 		t.Errorf("%+v, %v", all, err)
 	}
 }

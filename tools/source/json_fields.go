@@ -2,13 +2,11 @@ package source
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 )
 
 // searchBytesMax is how much of a pipe is kept in memory while it is searched for fields.
@@ -21,14 +19,14 @@ var errSearchedEnough = errors.New("no more can be kept")
 // JSON has no header, and an object may leave out a field that has no value. So a misspelt name shows only at the end
 // of the file, when all records would have been posted with the default in its place. The search ends at the first
 // objects if the names are right. An import that resumes has made it before, and a stream cannot wait for it. Once a file has had the fields, a later
-// one that lacks them gets only a warning, since all their values may be null there.
+// one may lack them, since all their values may be null there: but see [File.doubtSpelling].
 func (f *File) withFieldsFound(ctx context.Context, resumed bool) (io.Reader, error) {
 	input := untilDone(ctx, f.From)
-	sought := absent(append(append(f.whereColumns(), f.Columns...), f.OrderBy), nil)
+	sought := absent(f.namedByFlags(f.Columns), nil)
 	if resumed {
 		f.Notes.foundFields()
 	}
-	if len(sought) == 0 || resumed || f.Notes.hasFields() && !f.Notes.wants(warnAbsentField) {
+	if len(sought) == 0 || resumed || f.Notes.hasFields() {
 		return input, nil
 	}
 	if seeker, ok := f.From.(io.Seeker); ok {
@@ -77,13 +75,25 @@ func (f *File) findFields(input io.Reader, sought []string) error {
 		return nil
 	case err == io.EOF && first == nil:
 		return nil
-	case f.Notes.hasFields() && (err == io.EOF || errors.Is(err, errSearchedEnough)):
-		f.Notes.warn(warnAbsentField, "the field %q that --columns or --where names is in an earlier file, but was not found in %s, whose first record has %.200q", sought[0], cmp.Or(strings.TrimSuffix(f.placePrefix, ": "), "this one"), first)
-		return nil
 	case err == io.EOF:
 		return fmt.Errorf("there is no field %q in any record, and nothing of the file was posted: correct --columns or --where; the first record has %.200q", sought[0], first)
 	case errors.Is(err, errSearchedEnough):
 		return fmt.Errorf("there is no field %q in the first %d MiB, and none of the records in that part was posted: correct --columns or --where, or import a plain file, which is searched to its end; the first record has %.200q", sought[0], searchBytesMax>>20, first)
 	}
 	return err
+}
+
+// namedByFlags returns the fields that the options name, with these columns for the roles.
+func (f *File) namedByFlags(columns []string) []string {
+	return slices.Concat(f.whereColumns(), columns, []string{f.OrderBy})
+}
+
+// doubtSpelling doubts an object that lacks a field which an option names, and has one that is spelled nearly so.
+func (f *File) doubtSpelling(names []string) error {
+	for _, name := range absent(f.namedByFlags(f.columnsAmong(names)), names) {
+		if i := slices.IndexFunc(names, func(other string) bool { return plainName(other) == plainName(name) }); i >= 0 {
+			return fmt.Errorf("it has the field %.100q in place of %q, which --columns or --where names: import such records by themselves, with their own spelling", names[i], name)
+		}
+	}
+	return nil
 }

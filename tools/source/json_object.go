@@ -23,7 +23,6 @@ const (
 // objects reads memberships from objects, whose fields are known as the columns of a table are.
 type objects struct {
 	file   *File
-	unread unread
 	cutter cutter
 
 	// Of the last object.
@@ -33,6 +32,7 @@ type objects struct {
 	values []int    // for each name, where its value is in pairs
 	at     layout   // where the roles are among the names
 	twice  error
+	doubt  error
 	sieve  sieve
 }
 
@@ -42,6 +42,9 @@ func (o *objects) decode(r *rawRecord, object []byte, line int) {
 	if r.line, r.empty = line, len(bytes.TrimSpace(object)) == 0; !r.empty {
 		problem := o.read(object, r)
 		r.problem = cmp.Or(problem, r.problem)
+	}
+	if o.doubt != nil { // the conditions may have missed their field
+		r.doubt, r.unwanted = o.doubt, false
 	}
 }
 
@@ -56,7 +59,7 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 	if o.twice != nil {
 		return o.twice.Error()
 	}
-	defer o.sieve.sift(r, o.text) // a record that is not wanted may have any value
+	defer o.sieve.sift(r, len(o.names), o.text) // a record that is not wanted may have any value
 	for what, at := range o.at {
 		if at >= 0 {
 			if problem := r.set(role(what), o.value(at)); problem != "" {
@@ -65,18 +68,8 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 		}
 	}
 	r.noExpiry = o.at[roleExpiry] < 0 && o.at[roleLifetime] < 0
-	switch f := o.file; {
-	case o.at[roleID] < 0:
+	if o.at[roleID] < 0 {
 		return fmt.Sprintf("it has no field with the ID, only the fields %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
-	case f.mayMissExpiry(o.at):
-		for i, name := range o.names {
-			if !slices.Contains(o.at[:], i) {
-				o.unread.look(f, name, string(bytes.Trim(o.value(i), `"`)))
-			}
-		}
-	case r.noExpiry && len(o.names) > o.at.found() && o.at[roleRemove] < 0 && f.Expiry == 0 && f.needs(roleExpiry) && isOpen(f.Columns, roleExpiry):
-		// The API refuses such a record, but files have other fields for good reasons.
-		f.Notes.warn(warnUnreadExpiry, "it has no expiry, and not all of its fields %.200q are read: if one is the expiry, name it with --columns ID,SEGMENT,EXPIRY", o.names)
 	}
 	return ""
 }
@@ -99,9 +92,9 @@ func (o *objects) find() {
 	}
 	if names := slices.Sorted(maps.Keys(values)); names == nil || o.twice != nil || !slices.Equal(names, o.names) {
 		if o.at, o.twice = o.file.findColumns(names); o.twice == nil {
-			o.file.took(names, o.at)
+			o.doubt = cmp.Or(o.file.took(names, o.at), o.file.doubtSpelling(names))
 		}
-		o.names, o.sieve = names, o.file.newSieve(names, o.at, true)
+		o.names, o.sieve = names, o.file.newSieve(names, o.at)
 	}
 	for i, name := range o.names {
 		o.values = append(o.values, values[name])

@@ -11,6 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"headcount/internal/csvsafe"
 	"headcount/internal/record"
 )
 
@@ -46,21 +47,22 @@ func noValue(text string) bool {
 
 func isSheetError(text string) bool { return strings.HasPrefix(text, "#") && noValue(text) }
 
-// placeholders are what programs send for a user without an ID. An ID that maps to false may also be a real user's.
+// placeholders are what programs send for a user without an ID, and what people write below a list.
 var placeholders = func() map[string]bool {
 	all := map[string]bool{}
-	add := func(surely bool, ids ...string) {
+	add := func(ids ...string) {
 		for _, id := range ids {
-			all[id], all[strings.ToLower(id)], all[strings.ToUpper(id)] = surely, surely, surely
+			all[id], all[strings.ToLower(id)], all[strings.ToUpper(id)] = true, true, true
 		}
 	}
 	const noAdvertisingID = "00000000-0000-0000-0000-000000000000"
-	add(false, "NA", "N/A", "Nil", "Null", "None", "NaN", "Unknown", "Anonymous", "Guest", "(not set)", "-")
-	add(true, "Undefined", "[object Object]", "(null)", noAdvertisingID, strings.ReplaceAll(noAdvertisingID, "-", ""))
+	add("NA", "N/A", "Nil", "Null", "None", "NaN", "Unknown", "Anonymous", "Guest", "(not set)", "-")
+	add("Undefined", "[object Object]", "(null)", noAdvertisingID, strings.ReplaceAll(noAdvertisingID, "-", ""))
+	add("Total", "Totals", "Subtotal", "Grand Total", "Grand total")
 	for _, text := range []string{"", "null", "undefined", noAdvertisingID} {
 		a, b, c := md5.Sum([]byte(text)), sha1.Sum([]byte(text)), sha256.Sum256([]byte(text))
 		for _, sum := range [][]byte{a[:], b[:], c[:]} {
-			add(true, hex.EncodeToString(sum), base64.StdEncoding.EncodeToString(sum))
+			add(hex.EncodeToString(sum), base64.StdEncoding.EncodeToString(sum))
 		}
 	}
 	return all
@@ -77,25 +79,39 @@ func (f *File) name(found *Found, r *rawRecord, what role, written string, isTex
 				f.Notes.cleaned(written, text)
 			}
 		}
-		switch {
-		case !isText && noValue(text):
-			found.refuse(fmt.Sprintf("its %s is %s, which stands for no value: use --verbatim if it is a real name", what, text))
-		case what == roleSegment && (text == "undefined" || text == "[object Object]"):
-			f.Notes.warn(warnPlaceholderTitle, "the segment %q may stand for no value, and is taken for a title: --where leaves such records out", text)
-		case f.Notes.wants(warnInvisible) && !isASCII(text) && strings.ContainsFunc(text, isStray):
-			f.Notes.warn(warnInvisible, "the %s %+.130q has an invisible character within it, so it differs from the name that it looks like: correct the file if both names are meant to be the same", what, text)
-		}
 	}
 	if r.mayBeHalved && strings.ContainsRune(text, utf8.RuneError) {
 		found.refuse(problemSurrogate)
 	}
+	isExact := r.isExact[what]
 	if r.mayHaveApostrophe {
-		text = fromSheetText(text)
+		name := csvsafe.FromPlain(text)
+		isExact = name != text && !strings.HasSuffix(name, "'") // '+4915100' is in quotes
+		text = name
 	}
-	if !isText && !f.Verbatim && strings.HasPrefix(text, "'") {
-		f.Notes.warn(warnApostrophe, "the %s %.130q keeps its apostrophe: if the file was exported with --for-spreadsheets, rename the ID column back to 'id (with the apostrophe)", what, text)
+	if !f.Verbatim && !isExact && text != "" {
+		found.refuse(f.doubtName(what, text, isText))
 	}
 	return text
+}
+
+// doubtName returns why a text may not be the name that is meant, or "".
+func (f *File) doubtName(what role, text string, isText bool) string {
+	switch {
+	case !isText && noValue(text):
+		return fmt.Sprintf("its %s is %s, which stands for no value: use --verbatim if it is a real name", what, text)
+	case !isASCII(text) && strings.ContainsFunc(text, isStray):
+		return fmt.Sprintf("its %s %+.130q has an invisible character within it, so it differs from the name that it looks like: correct the file, or say --verbatim", what, text)
+	case !isText && text[0] == '\'':
+		return fmt.Sprintf("its %s begins with an apostrophe: if the file was exported for spreadsheets, rename the ID column back to 'id (with the apostrophe); if it is part of the name, say --verbatim", what)
+	case what == roleID:
+		return f.doubtID(text)
+	case text == "undefined", text == "[object Object]":
+		return "its segment is a placeholder that programs write for a missing value: use --verbatim if it is a real title"
+	case isWrapped(text):
+		return "its segment is in quotes or in markup: write only the title, or say --verbatim if the cluster has the title in this form"
+	}
+	return ""
 }
 
 func isASCII(text string) bool {
@@ -107,40 +123,31 @@ func isASCII(text string) bool {
 	return true
 }
 
-// doubtID refuses an ID that is nobody's, and warns of one that may be nobody's or several users'.
-func (f *File) doubtID(found *Found) {
-	switch surely, perhaps := placeholders[found.ID]; {
-	case found.Problem != "":
-	case surely:
-		found.refuse("its ID is a placeholder that programs write for a user without one, or the hash of such a placeholder: use --verbatim if it is a real ID")
-	case perhaps || noValue(found.ID):
-		f.Notes.warn(warnPlaceholderID, "the ID %q may stand for no value, and is taken for a user: --where leaves such records out", found.ID)
-	case f.Notes.wants(warnListOfIDs) && mayListIDs(found.ID):
-		f.Notes.warn(warnListOfIDs, "the ID %.130q looks like a list, and is taken for one user: if it is a list, write each ID in a record of its own", found.ID)
-	}
-}
-
-// warnOfCapitals warns of an address that another list is likely to spell differently.
-func (f *File) warnOfCapitals(id string) {
-	if f.Notes.wants(warnCapitals) && strings.IndexByte(id, '@') > 0 && strings.ContainsFunc(id, unicode.IsUpper) {
-		f.Notes.warn(warnCapitals, "the address %.130q has capitals, so it is a different user from the same address in lower case, also for opt-outs and erasures: say --lower-case for all lists of addresses, or for none", id)
-	}
-}
-
-// checkErased refuses an ID that shows a misread file. Erasing it would do no harm, but the user who is meant would stay.
-func (f *File) checkErased(found *Found) {
-	found.Remove = true
-	found.refuse(nameProblem(roleID, found.ID, true))
+// doubtID returns why a text may not be the ID of one user, or "".
+func (f *File) doubtID(id string) string {
+	const orVerbatim = ", or say --verbatim if the cluster has the ID in this form"
 	switch {
-	case f.Verbatim:
-	case mayListIDs(found.ID), strings.Trim(found.ID, ",;|") != found.ID:
-		found.refuse("its ID looks like several fields: say --delimiter, or --verbatim if it is one ID")
-	case strings.Contains(found.ID, "@") && (strings.HasSuffix(found.ID, ">") || strings.HasPrefix(found.ID, "mailto:")):
-		found.refuse("its ID has more than the address: write only the email address, or say --verbatim if the cluster has the ID in this form")
-	case !strings.ContainsAny(found.ID, "@0123456789") && mayNameIDs(found.ID):
-		found.refuse("its ID looks like the name of a column: delete the lines above the column names, or say --verbatim if it is an ID")
+	case placeholders[id], noValue(id):
+		return "its ID is a placeholder that stands for no user, or the hash of one: leave such records out with --where, or say --verbatim if it is a real ID"
+	case !hasDigit(id) && mayNameIDs(id):
+		return "its ID looks like the name of a column: if this line names the columns, leave out --header or delete the lines above it; if it is an ID, say --verbatim"
+	case isPlain(id):
+		return ""
+	case isTableLine(id):
+		return "its ID looks like a line that a program adds to a table: save the table as CSV, as with psql --csv" + orVerbatim
+	case isGrouped(id):
+		return "its ID is a number with separators: write only its digits" + orVerbatim
+	case mayListIDs(id) && !isPhoneNumber(id), strings.Trim(id, ",;|") != id:
+		return "its ID looks like a list, or like several fields: write each ID in a record of its own, or say --delimiter" + orVerbatim
+	case isDecorated(id):
+		return "its ID has something around it, such as a name, quotes or a bullet: write only the ID" + orVerbatim
+	case !f.LowerCase && strings.ContainsFunc(id, unicode.IsUpper) && isAddress(id):
+		return "its ID is an address with capitals, which is another user than the same address in lower case, also for opt-outs and erasures: say --lower-case" + orVerbatim
 	}
+	return ""
 }
+
+func hasDigit(text string) bool { return strings.ContainsAny(text, "0123456789") }
 
 // mayListIDs allows for IDs such as oauth2|github|17, {3F2504E0-4F89} and Lovelace, Ada.
 func mayListIDs(id string) bool {

@@ -6,65 +6,33 @@ import (
 	"strings"
 )
 
-// Notes records the messages already given about how the files of one import are read, so that each message appears once per
-// import and not once per file. A new message is attached to the next [Found]. The zero value is ready to use, and a nil
-// Notes gives no messages. It is not safe for concurrent use.
+// Notes is what the files of one command share: the messages already given about how they are read, so that each appears once,
+// and what a doubt needs to know of earlier records. A new message is attached to the next [Found]. The zero value is ready to
+// use, and a nil Notes remembers nothing. It is not safe for concurrent use.
 type Notes struct {
 	taken  map[column]bool
-	warned [warningCount]bool
-	saidNo []string          // the columns that [sieve] has warned of
+	told   map[string]bool   // by the format: see [Notes.tell]
 	traits map[string]traits // see [Notes.traitsOf]
 
-	statuses map[string]firstValue // by column: see [File.doubtStatus]
-	marks    marks
+	statuses  map[string]firstValue // by column: see [File.doubtStatus]
+	marks     marks
+	orders    orders
+	spellings spellings
 
 	fieldsFound bool // an earlier file had the fields of [File.Columns], so that a later file may lack them
 
 	progress Progress // its counts of records
-	orders   orders
-
-	note, warning string // not yet handed over
+	note     string   // not yet handed over
 }
+
+// namesKeptMax bounds what [Notes] remembers of columns, since the objects of a file may have any number of fields.
+const namesKeptMax = 1_000
 
 // column is a name that was taken for a role.
 type column struct {
 	name string
 	role role
 }
-
-// A warning is a way in which a file may be misread.
-type warning int
-
-const (
-	warnList warning = iota
-	warnHeader
-	warnDelimiter
-	warnUnreadExpiry
-	warnUnreadList
-	warnAbsentField
-	warnInvisible
-	warnPlaceholderID
-	warnPlaceholderTitle
-	warnListOfIDs
-	warnOtherSheets
-	warnHiddenRow
-	warnErrorAsExpiry
-	warnBesideTable
-	warnTotals
-	warnUncalculated
-	warnSpelling
-	warnApostrophe
-	warnHeaderAgain
-	warnOtherMark
-	warnCapitals
-	warnTie
-	warnShortened
-	warnUnits
-	warnBareID
-	warnStatuses
-	warnPsql
-	warningCount
-)
 
 // took tells which columns have which roles, as far as that is new.
 func (n *Notes) took(names []string, at layout) {
@@ -128,19 +96,22 @@ func (n *Notes) cleaned(written, name string) {
 	}
 }
 
-// wants reports whether a warning has yet to be given.
-func (n *Notes) wants(w warning) bool { return n != nil && !n.warned[w] }
-
-func (n *Notes) warn(w warning, format string, args ...any) {
-	if n.wants(w) {
-		n.warned[w], n.warning = true, joined(n.warning, fmt.Sprintf(format, args...))
+// tell says what is left unread. It gives each kind of message once.
+func (n *Notes) tell(format string, args ...any) {
+	if n == nil || n.told[format] {
+		return
 	}
+	if n.told == nil {
+		n.told = map[string]bool{}
+	}
+	n.told[format] = true
+	n.note = joined(n.note, fmt.Sprintf(format, args...))
 }
 
 // handOver moves what is new into found.
 func (n *Notes) handOver(found *Found) {
 	if n != nil {
-		found.Note, found.Warning, n.note, n.warning = n.note, n.warning, "", ""
+		found.Note, n.note = n.note, ""
 	}
 }
 

@@ -21,6 +21,9 @@ const Parquet Format = "parquet"
 // parquetLookEvery is after how many rows the reader looks at its context, and tells how far it is.
 const parquetLookEvery = 1024
 
+// parquetWatchedMax is how many columns without a role are read for doubts. Each holds a page.
+const parquetWatchedMax = 100
+
 func openParquet(part parts.Part) (table *columnar.File, done func(), err error) {
 	from, err := part.OpenAt()
 	if err != nil {
@@ -53,8 +56,7 @@ func (f *File) parquetRows(table *columnar.File, skip int64) (p parquetRows, err
 				columns, p.roles = append(columns, column), append(p.roles, role(r))
 			}
 		}
-		f.warnOfTimestamps(table, at)
-		p.sieve = f.newSieve(table.Names(), at, false)
+		p.sieve = f.newSieve(table.Names(), at)
 	}
 	if p.Rows, err = table.Rows(columns, skip); err != nil {
 		return p, err
@@ -71,27 +73,40 @@ func (f *File) parquetRows(table *columnar.File, skip int64) (p parquetRows, err
 	return p, err
 }
 
+// openSifted opens the columns of the sieve, those with telling names first. The others are read only while they may hold users
+// or expiries, so that a wide file costs little more than a narrow one.
 func (p *parquetRows) openSifted(table *columnar.File, skip int64) error {
 	if _, err := p.sieve.tested(table.Names()); err != nil {
 		return err
 	}
 	p.sifted = make([]*columnar.Rows, len(table.Names()))
-	watched, watchedMax := 0, saidNoMax
-	if len(p.sieve.columns) > 0 && p.sieve.file.isStrict() {
-		watchedMax = 10 * saidNoMax
-	}
+	var named, others []sieveColumn
 	for _, c := range p.sieve.columns {
+		if c.tested() || c.isNamed {
+			named = append(named, c)
+			continue
+		}
+		if c.saysNo = nil; c.isWatched() {
+			others = append(others, c)
+		}
+	}
+	if len(named) > parquetWatchedMax+len(p.sieve.tests) {
+		return fmt.Errorf("more than %d columns may say which records are meant: write fewer, or say --all-records if you mean all", parquetWatchedMax)
+	}
+	p.sieve.setColumns(append(named, others[:min(len(others), parquetWatchedMax)]...))
+	for i := range p.sieve.columns {
+		c := &p.sieve.columns[i]
 		switch rows, err := table.Rows([]int{c.at}, skip); {
-		case !c.tested():
-			if err == nil && watched < watchedMax { // each holds a page
-				p.sifted[c.at], watched = rows, watched+1
-			}
+		case !c.tested() && err != nil: // it is of a type that is not read
 		case err != nil:
 			return err
-		case rows.Cells()[0].IsList:
+		case c.tested() && rows.Cells()[0].IsList:
 			return fmt.Errorf("the column %q is a list, which --where does not compare: choose the rows when you write the file", c.name)
 		default:
 			p.sifted[c.at] = rows
+			if c.end != endNever && rows.Cells()[0].Kind == columnar.Duration {
+				c.end = endIfLength
+			}
 		}
 	}
 	return nil
@@ -143,17 +158,6 @@ func (f *File) unfit(cell columnar.Cell, what role) string {
 	return ""
 }
 
-// warnOfTimestamps warns of an unread column of timestamps or durations that may be the expiry.
-func (f *File) warnOfTimestamps(table *columnar.File, at layout) {
-	for i := 0; i < len(table.Names()) && f.mayMissExpiry(at); i++ {
-		if rows, err := table.Rows([]int{i}, 0); err == nil { // else it is of a type that is not read
-			if kind := rows.Cells()[0].Kind; kind.IsTime() || kind == columnar.Duration {
-				f.warnOfTimes(table.Names()[i])
-			}
-		}
-	}
-}
-
 // readParquet is [File.Read] for a Parquet file. A mark is a row's number. tell gets the fraction of the rows that is read.
 func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, take func(Found) error, tell func(fraction float64)) error {
 	after, err := parseMark(mark)
@@ -182,7 +186,7 @@ func (f *File) readParquet(ctx context.Context, part parts.Part, mark string, ta
 		for i, what := range rows.roles {
 			f.fill(&r, what, &cells[i])
 		}
-		rows.sieve.sift(&r, rows.text)
+		rows.sieve.sift(&r, len(rows.sifted), rows.text)
 		if err := out.emit(&r, number); err != nil {
 			return err
 		}

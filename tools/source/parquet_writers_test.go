@@ -76,10 +76,10 @@ func TestFloatsAreNamesWithVerbatim(t *testing.T) {
 	wantShort(t, "floats", inShort(readFiles(t, like, "", "testdata/float-ids.parquet")), "-9007199254740992.0 a, -1234567890123456800.0 a, 17.5 a")
 }
 
-func TestAnUnreadDurationIsWarnedOf(t *testing.T) {
+func TestAnUnreadDurationIsADoubt(t *testing.T) {
 	like := withEnd
 	like.Notes = new(source.Notes)
-	if all, err := readFiles(t, like, "", "testdata/polars-types.parquet"); len(all) != 1 || !strings.Contains(all[0].Warning, "--columns ,,ms") {
+	if all, err := readFiles(t, like, "", "testdata/polars-types.parquet"); err == nil || !strings.Contains(err.Error(), "--columns ,,,,ms") {
 		t.Errorf("%+v, %v", all, err)
 	}
 }

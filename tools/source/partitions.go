@@ -86,7 +86,7 @@ func (f *File) recordOf(partitions []parts.Partition) (folder rawRecord, at layo
 	f.siftFolders(partitions, &folder, names, at)
 	if folder.problem != "" && !folder.unwanted {
 		err = fmt.Errorf("the name of its folder: %s", folder.problem)
-	} else if folder.doubt != "" && !folder.unwanted {
+	} else if folder.doubt != nil && !folder.unwanted {
 		err = fmt.Errorf("the name of its folder: %w", folder.doubt)
 	}
 	return folder, at, err
@@ -100,9 +100,9 @@ func (f *File) siftFolders(partitions []parts.Partition, folder *rawRecord, name
 			names = append(names, p.Column)
 		}
 	}
-	s := f.newSieve(names, at, true)
-	s.columns = slices.DeleteFunc(s.columns, func(c sieveColumn) bool { return c.at < 0 })
-	s.sift(folder, func(at int) string { return values[names[at]] })
+	s := f.newSieve(names, at)
+	s.setColumns(slices.DeleteFunc(s.columns, func(c sieveColumn) bool { return c.at < 0 }))
+	s.sift(folder, len(names), func(at int) string { return values[names[at]] })
 	f.Where = slices.DeleteFunc(slices.Clone(f.Where), func(c Condition) bool { return slices.Contains(names, c.Column) })
 }
 

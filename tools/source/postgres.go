@@ -27,41 +27,13 @@ import (
 // is the column's own, not that of its text.
 const postgresQuery = `SELECT id::text, segment::text, expired_segment FROM users %s ORDER BY users.id`
 
-// Table is a [Source] of the memberships in a PostgreSQL table.
+// Table is a [Source] of the memberships in a PostgreSQL table. Reading it fails if row-level security may hide rows.
 type Table struct {
 	DSN   string
 	Query string         // three columns: ID, segment, expiry; "": of the table users
 	Zone  *time.Location // of expiries of type timestamp without time zone
 
 	Segment string // of rows whose segment is NULL; "": they are refused
-
-	isCopy   bool // see [OwnTable]
-	filtered bool // Read has found that row-level security applies to the query
-}
-
-// OwnTable returns a query of Headcount's own tables. Reading it fails if row-level security applies.
-func OwnTable(dsn, query string) *Table {
-	return &Table{DSN: dsn, Query: query, Zone: time.UTC, isCopy: true}
-}
-
-const warningFiltered = "row-level security applies to this role, so rows may be missing: to import all, connect as the table's owner or as a role with BYPASSRLS"
-
-// allowPolicies lets a transaction read those rows of another application's table that the role may see.
-func (t *Table) allowPolicies(ctx context.Context, tx pgx.Tx) error {
-	if t.isCopy {
-		return nil
-	}
-	_, err := tx.Exec(ctx, `SET LOCAL row_security TO DEFAULT`)
-	return err
-}
-
-// hasPolicies reports whether PostgreSQL refuses to plan the query without row-level security.
-func (t *Table) hasPolicies(ctx context.Context, c *pgx.Conn) bool {
-	err := pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error {
-		return tx.QueryRow(ctx, "EXPLAIN "+t.query(false), pgx.QueryExecModeExec).Scan(nil)
-	})
-	said, ok := errors.AsType[*pgconn.PgError](err)
-	return ok && said.Routine == "check_enable_rls" // its SQLSTATE is that of any missing privilege
 }
 
 // Name implements [Source]. It has no password.
@@ -89,9 +61,6 @@ func (t *Table) Estimate(ctx context.Context) int64 {
 	defer func() { _ = c.Close(ctx) }()
 	var plan []byte
 	explain := func(tx pgx.Tx) error {
-		if err := t.allowPolicies(ctx, tx); err != nil {
-			return err
-		}
 		return tx.QueryRow(ctx, "EXPLAIN (FORMAT JSON) "+t.query(false), pgx.QueryExecModeExec).Scan(&plan)
 	}
 	if pgread.Snapshot(ctx, c, t.Zone, explain) != nil {
@@ -131,7 +100,6 @@ func (t *Table) Read(ctx context.Context, mark string, take func(Found) error) e
 	if mark = t.markIn(mark); mark != "" {
 		args = append(args, mark)
 	}
-	t.filtered = !t.isCopy && t.hasPolicies(ctx, c)
 	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return t.read(ctx, tx, t.query(mark != ""), args, mark, take) })
 }
 
@@ -151,13 +119,13 @@ func (t *Table) unreadable(err error) error {
 	if said, ok := errors.AsType[*pgconn.PgError](err); ok && t.Query == "" && (said.Code == undefinedTable || said.Code == undefinedColumn) {
 		return fmt.Errorf("reading the table: %w: unless it is users (id, segment, expired_segment), select its ID, segment and expiry with --query", err)
 	}
+	if said, ok := errors.AsType[*pgconn.PgError](err); ok && said.Routine == "check_enable_rls" { // its SQLSTATE is that of any missing privilege
+		return fmt.Errorf("reading the table: %w: connect as its owner or as a role with BYPASSRLS, or add row_security=on to the URL to read only the rows that the role sees", err)
+	}
 	return fmt.Errorf("reading the table: %w", err)
 }
 
 func (t *Table) read(ctx context.Context, tx pgx.Tx, sql string, args []any, mark string, take func(Found) error) error {
-	if err := t.allowPolicies(ctx, tx); err != nil {
-		return err
-	}
 	ctx, stop := context.WithCancel(ctx)
 	rows, _ := tx.Query(ctx, sql, append([]any{pgx.QueryExecModeExec}, args...)...) // the rows have the error too
 	defer rows.Close()

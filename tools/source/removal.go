@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"headcount/internal/record"
 )
 
 // Removal says which values of a column mark a record as a removal, as in the output of change data capture tools.
@@ -14,21 +16,13 @@ type Removal struct {
 	Values []string // in any case; none: true, or the time of the deletion
 }
 
-// The names, as [plainName] has them, of the columns in which such tools mark deleted rows: those of Airbyte, Fivetran and
-// Stitch, and those of DMS, Debezium, Qlik, SQL Server and Delta Lake.
-var (
-	namesDeleted   = regexp.MustCompile(`deleted(at|on|date|time|timestamp|flag)?$`)
-	namesOperation = regexp.MustCompile(`^op(type)?$|oper(ation)?$|changetype$`)
-)
-
-// isMarkColumn reports whether a column tells the deleted rows from the others, by its name.
-func isMarkColumn(column string) bool {
-	name := plainName(column)
-	return namesDeleted.MatchString(name) || namesOperation.MatchString(name)
-}
+// markOf returns the kind of mark with which a column tells the deleted rows from the others, by its name.
+func markOf(column string) record.Mark { return record.MarkOf([]byte(column)) }
 
 // isDeletion reports whether a value in a column of operations is that of a deleted row.
-func isDeletion(value string) bool { return value == "D" || value == "d" || isRefusal(value) }
+func isDeletion(value string) bool {
+	return record.MarkOperation.SaysDeleted([]byte(value)) || isRefusal(value)
+}
 
 func isTrue(value string) bool {
 	return slices.ContainsFunc([]string{"1", "1.0", "t", "true", "y", "yes", "on"}, func(yes string) bool { return strings.EqualFold(value, yes) })
@@ -64,9 +58,11 @@ func (f *File) checkMark(cell string, matched bool) error {
 		seen.matched = true
 	case isTrue(value) && slices.ContainsFunc(given, isTrue), isFalse(value) && slices.ContainsFunc(given, isFalse):
 		return f.unmatched(value)
+	case isDeletion(value) && !f.AllRecords:
+		return fmt.Errorf("%w, or say --all-records if it marks no removal", f.unmatched(value))
 	case isTrue(value) && seen.yes == "":
-		if seen.yes = strings.Clone(value); f.Stream && f.checkMarksMatched() != nil { // its end may never come
-			f.Notes.warn(warnOtherMark, "%v", f.unmatched(value))
+		if seen.yes = strings.Clone(value); f.Stream { // its end may never come
+			return f.checkMarksMatched()
 		}
 	case !isTrue(value) && !isFalse(value) && value != "":
 		seen.hasOthers = true
@@ -87,7 +83,7 @@ func (f *File) checkMarksMatched() error {
 }
 
 func (f *File) unmatched(value string) error {
-	return doubt(fmt.Sprintf("the --remove-if column contains %.40q, but the flag lists only %q, so users with that value would be added instead of removed: add the value to --remove-if", value, f.RemoveIf.Values))
+	return fmt.Errorf("the --remove-if column contains %.40q, but the flag lists only %q, so users with that value would be added instead of removed: add the value to --remove-if", value, f.RemoveIf.Values)
 }
 
 // removesAll reports whether every record of the file is a removal.
@@ -114,11 +110,7 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 	case isSheetError(trim(cell)):
 		return false, fmt.Sprintf("its removal field is %s, the error of a formula: correct the sheet, and save it again", trim(cell))
 	case len(f.RemoveIf.Values) > 0:
-		remove = slices.ContainsFunc(f.RemoveIf.Values, func(mark string) bool { return strings.EqualFold(value, mark) })
-		if !remove && isDeletion(value) {
-			f.Notes.warn(warnOtherMark, "its removal field is %.40q, which --remove-if does not name, so the user is added: list that value in --remove-if too if it marks a deleted row", value)
-		}
-		return remove, ""
+		return slices.ContainsFunc(f.RemoveIf.Values, func(mark string) bool { return strings.EqualFold(value, mark) }), ""
 	case value == "", isFalse(value), zeroTime.MatchString(value):
 		return false, ""
 	case isTrue(value), aTime.MatchString(value), f.isPastTime(value):
@@ -126,12 +118,4 @@ func (f *File) removal(cell string) (remove bool, problem string) {
 	default:
 		return false, fmt.Sprintf("its removal field is %.40q, which is neither true, false nor the time of a deletion: give the values that remove, like --remove-if Op=D", value)
 	}
-}
-
-// removalAdvice returns the flag that makes a value of a column a removal.
-func removalAdvice(column, value string) string {
-	if isTrue(value) || aTime.MatchString(value) {
-		return fmt.Sprintf("--remove-if '%.100s'", column)
-	}
-	return fmt.Sprintf("--remove-if '%.100s=%.40s'", column, value)
 }

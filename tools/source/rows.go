@@ -2,6 +2,7 @@ package source
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,10 +21,8 @@ type namedRows struct {
 	header
 	isCSV  bool
 	file   *File
-	unread unread
 	sieve  sieve
-	needed int  // fields of a row, up to the last that is read
-	begun  bool // a row of data was read
+	needed int // fields of a row, up to the last that is read
 }
 
 // table opens a file of rows: it finds its delimiter, its header and its style of escapes.
@@ -36,6 +35,11 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 		find = f.fitDelimiter
 	}
 	delimiter, h, err := find(head, format)
+	if err != nil && f.Lookup && f.Header == nil && f.Columns == nil && h.at.found() == 0 {
+		list := *f
+		list.Header = DefaultColumns[:1]
+		delimiter, h, err = list.fitDelimiter(head, format)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -57,11 +61,10 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 
 // newNamedRows leaves the rows for the caller to set.
 func (f *File) newNamedRows(h header) (t *namedRows, err error) {
-	t = &namedRows{header: h, file: f, unread: unread{}, sieve: f.newSieve(h.names, h.at, true)}
+	t = &namedRows{header: h, file: f, sieve: f.newSieve(h.names, h.at)}
 	t.tested, err = t.sieve.tested(h.names)
 	t.needed = slices.Max(slices.Concat(h.at[:], t.tested)) + 1
-	f.took(h.names, h.at)
-	return t, err
+	return t, cmp.Or(err, f.took(h.names, h.at))
 }
 
 func (f *File) newRows(text io.Reader, format Format, delimiter rune) rows {
@@ -119,7 +122,7 @@ func (t *namedRows) next(r *rawRecord) error {
 	if err != nil {
 		return err
 	}
-	r.line, r.problem, r.mayHaveApostrophe = from.line, from.problem, t.isCSV
+	r.line, r.problem, r.inTable, r.mayHaveApostrophe = from.line, from.problem, true, t.isCSV
 	fields := withoutSurplus(from.fields, len(t.names))
 	if t.marked {
 		t.unmark(r, fields)
@@ -127,11 +130,19 @@ func (t *namedRows) next(r *rawRecord) error {
 	switch {
 	case r.problem != "":
 		return nil
-	case from.empty() || slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
-		if len(fields) == 1 && !from.empty() {
-			t.file.Notes.warn(warnHeaderAgain, "the row %.130q before it is skipped as a repeated header: if it is a user, give the column another name", fields[0])
+	case from.empty():
+		r.empty = true
+		return nil
+	case slices.EqualFunc(fields, t.names, isTrimmed): // two files in one have the header twice
+		if len(fields) == 1 && t.file.Verbatim && t.file.Header == nil {
+			r.problem = "it may be an ID, or the header again: delete the line, or give the column another name"
+			return nil
 		}
 		r.empty = true
+		t.file.Notes.tell("skipped line %d, which repeats the header", r.line)
+		return nil
+	case !t.file.Verbatim && isRuler(fields): // the delimiters of a drawn table may be parts of names too
+		r.doubtFile("it is the ruler of a table that was drawn for reading: save the table as CSV, as with psql --csv, or say --verbatim if the line is an ID")
 		return nil
 	case !from.plain && swallows(fields, t.at, len(t.names)):
 		return openQuote(r.line)
@@ -153,23 +164,12 @@ func (t *namedRows) next(r *rawRecord) error {
 			r.texts[i] = fields[at]
 		}
 	}
-	t.sieve.sift(r, func(at int) string {
+	t.sieve.sift(r, len(fields), func(at int) string {
 		if at >= len(fields) {
 			return ""
 		}
 		return fields[at]
 	})
-	if id := trim(r.texts[roleID]); !t.begun && t.skip == 0 && mayNameIDs(id) {
-		t.file.Notes.warn(warnHeader, "the first ID, %.130q, looks like the name of a column, and is taken for a user: if this line names the columns, leave out --header, and say --columns where needed", id)
-	}
-	if t.file.mayMissExpiry(t.at) {
-		for i, field := range fields {
-			if !t.reads(i) {
-				t.unread.look(t.file, t.names[i], field)
-			}
-		}
-	}
-	t.begun = true
 	return nil
 }
 

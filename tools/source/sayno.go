@@ -7,15 +7,14 @@ import (
 	"strings"
 
 	"headcount/internal/record"
+	"headcount/internal/shell"
 )
-
-// saidNoMax is how many columns that say no are warned of.
-const saidNoMax = 10
 
 // The names, as [plainName] has them, of columns that may say that a user is no member.
 var (
 	namesNo     = regexp.MustCompile(`unsub|opt(ed)?out|donot|^(is|has|to|hard|email)?(delete|remove|erase|suppress|block|blocklist|blacklist|bounce|disable|archive|inactive|exclude)(e?d)?(at|on|date|time|flag)?$`)
 	namesYes    = regexp.MustCompile(`consent|opt(ed)?in$|subscribed$|^(is)?(active|enabled|member)$|^accepts`)
+	namesLink   = regexp.MustCompile(`(token|link|url|hash)$`) // every subscriber has an unsubscribe_token
 	namesStatus = regexp.MustCompile(`status|state$|subscription|action$|operation`)
 )
 
@@ -24,6 +23,8 @@ type traits struct {
 	saysNo      func(value string) bool  // nil: the name does not suggest how a value would
 	classOf     func(value string) class // see [classifier]
 	mayNameUser bool
+	isMark      bool // see [marksRecords]
+	end         endKind
 }
 
 // traitsOf remembers its answers, since each object of a file may have other fields.
@@ -33,25 +34,28 @@ func (n *Notes) traitsOf(column string) traits {
 	}
 	t, known := n.traits[column]
 	if !known {
-		if n.traits == nil || len(n.traits) == unreadNamesMax {
+		if n.traits == nil || len(n.traits) == namesKeptMax {
 			n.traits = map[string]traits{}
 		}
-		t = traits{wayByName(column), classifier(column), mayNameUser(column)}
+		t = traits{wayByName(column), classifier(column), mayNameUser(column), marksRecords(column), endByName(column)}
 		n.traits[column] = t
 	}
 	return t
 }
 
 func wayByName(column string) func(value string) bool {
-	switch name := plainName(column); {
-	case namesNo.MatchString(name), namesDeleted.MatchString(name): // delete = 1, unsubscribed_at = 2027-01-02
-		return func(value string) bool { return value != "" && !isFalse(value) && !strings.Contains(value, "://") }
+	switch name, mark := plainName(column), markOf(column); {
+	case mark == record.MarkOperation:
+		return isDeletion
+	case mark != record.NoMark:
+		return func(value string) bool { return value != "" && mark.SaysDeleted([]byte(value)) }
+	case namesLink.MatchString(name):
+	case namesNo.MatchString(name): // bounced = 1, unsubscribed_at = 2027-01-02
+		return func(value string) bool {
+			return value != "" && !isFalse(value) && !strings.Contains(value, "://") && !zeroTime.MatchString(value)
+		}
 	case namesYes.MatchString(name):
 		return func(value string) bool { return isFalse(value) || isRefusal(value) }
-	case column == "__$operation": // of SQL Server
-		return func(value string) bool { return value == "1" }
-	case namesOperation.MatchString(name):
-		return isDeletion
 	case namesStatus.MatchString(name):
 		return isRefusal
 	}
@@ -83,11 +87,16 @@ func isRefusal(value string) bool {
 	return false
 }
 
-func (n *Notes) warnOfNo(column, value string) {
-	if slices.Contains(n.saidNo, column) || len(n.saidNo) == saidNoMax {
-		return
+// doubtNo doubts an addition of somebody who has left, according to a column.
+func (f *File) doubtNo(r *rawRecord, column, value string) {
+	column, value = fmt.Sprintf("%.100s", column), fmt.Sprintf("%.40s", value)
+	removeIf, where := column+"="+value, column+"!="+value
+	switch {
+	case isTrue(value):
+		removeIf = column
+	case aTime.MatchString(value), f.isPastTime(value):
+		removeIf, where = column, column+"="
 	}
-	advice := fmt.Sprintf("end such memberships with %s, or choose the records with --where '%.100s=VALUE' or --where '%.100[2]s!=%.40s'", removalAdvice(column, value), column, value)
-	n.saidNo = append(n.saidNo, column)
-	n.warning = joined(n.warning, fmt.Sprintf("the column %.100q says %.40q, and the user is added all the same: %s", column, value, advice))
+	r.doubtFile("the column %q says %q, and the user would be added all the same: end such memberships with --remove-if %s or leave the records out with --where %s or say --all-records if you mean all",
+		column, value, shell.Quote(removeIf), shell.Quote(where))
 }

@@ -26,6 +26,8 @@ type sheetRows struct {
 	fields []field
 	texts  []string
 
+	refusal string // a word such as "unsubscribed" beside the last row; "": none
+
 	merges []merge // the latest in each field
 }
 
@@ -80,15 +82,19 @@ func (s *sheetRows) readNames() {
 func (s *sheetRows) readFields() error {
 	notes := s.file.Notes
 	clear(s.fields)
+	s.refusal = ""
 	mergedTo := -1 // merged cells do not overlap
 	for _, c := range s.cells {
 		at, found := slices.BinarySearch(s.columns, c.Column)
 		switch {
 		case !found && c.Text == "":
 		case !found:
-			notes.warn(warnBesideTable, "row %d has %.40q in a column without a name, beside the table, and such cells are not read", s.line, c.Text)
+			notes.tell("row %d has %.40q in a column without a name, beside the table, and such cells are not read", s.line, c.Text)
+			if isRefusal(trim(c.Text)) {
+				s.refusal = c.Text
+			}
 		case c.IsTotal:
-			notes.warn(warnTotals, "row %d has the totals of a table, such as %.40q, and they are not read", s.line, c.Text)
+			notes.tell("row %d has the totals of a table, such as %.40q, and they are not read", s.line, c.Text)
 		default:
 			s.fields[at].Cell = c
 		}
@@ -109,9 +115,6 @@ func (s *sheetRows) readFields() error {
 			repeated += len(m.Text)
 		} else if m.covers(s.line) {
 			f.covered = f.Text != m.Text
-		}
-		if f.Kind == workbook.Uncalculated && notes.wants(warnUncalculated) && s.table.reads(at) {
-			notes.warn(warnUncalculated, "row %d has a formula that is read as #N/A, because the workbook stores no result for the formula, or stores 0 and is marked for recalculation: open the workbook in a spreadsheet, and save it", s.line)
 		}
 		s.texts = append(s.texts, f.Text)
 	}

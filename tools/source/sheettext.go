@@ -4,8 +4,6 @@ import (
 	"slices"
 	"strings"
 	"unicode"
-
-	"headcount/internal/csvsafe"
 )
 
 // SheetMark stands before the header of an export for spreadsheets, which thus has a column 'id. In such a file, an
@@ -31,10 +29,8 @@ func (h *header) unmark(r *rawRecord, fields []string) {
 			fields[i] = name
 		}
 		if what := slices.Index(h.at[:], i); what >= 0 {
+			r.isExact[what] = had
 			r.isText[what] = r.isText[what] || had || strings.IndexFunc(name, unicode.IsLetter) == 0
 		}
 	}
 }
-
-// fromSheetText reads a name of a CSV without [SheetMark].
-func fromSheetText(text string) string { return csvsafe.FromPlain(text) }

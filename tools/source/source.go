@@ -3,6 +3,8 @@
 // [Files] opens each part. [File] finds out its format, delimiter, header and escapes, and cuts it into records. [Values]
 // reads their names and expiries, which go to the caller as a [Found] each. It holds one record at a time, and of
 // Parquet a page of each column that it reads.
+//
+// Imports, erasures and lookups all read their files here, with the same doubts: see doubts.go.
 package source
 
 import (
@@ -36,8 +38,7 @@ type Found struct {
 	Place   string // in the source, for people: "line 17"
 	Mark    string // in the source, to continue from later; "": none
 
-	Note    string // how the source is read, from here on; "": as before
-	Warning string // why this record, and others like it, may be misread; "": nothing new
+	Note string // how the source is read, from here on; "": as before
 
 	// The numbers that end Place and Mark, while [ReadLabelled] leaves them out. Else line is 0.
 	line, number int64
@@ -84,7 +85,8 @@ type Progress struct {
 	Unwanted      int64           // records
 	UnwantedFiles int             // by the names of their folders
 	Skipped       map[string]bool // their titles, as far as they are known and no condition excludes them
-	Warning       string          // that no record has handed over
+
+	Note string // that no record has handed over
 
 	Cleaned      int64  // names that had invisible characters around them
 	FirstCleaned string // as it was written
@@ -94,14 +96,11 @@ type Progress struct {
 	Read, Size  int64 // their bytes
 }
 
-// ProgressOf returns the progress of a source. Only a [File] or [Files] has counts; a [Table] has at most a warning.
+// ProgressOf returns the progress of a source. Only a [File] or [Files] has counts.
 func ProgressOf(from Source) (p Progress) {
 	if files, ok := from.(interface{ notes() *Notes }); ok && files.notes() != nil {
 		p = files.notes().progress
-		p.Warning = files.notes().warning
-	}
-	if t, ok := from.(*Table); ok && t.filtered {
-		p.Warning = warningFiltered
+		p.Note = files.notes().note
 	}
 	if f, ok := from.(*Files); ok {
 		p.File, p.Files, p.Read, p.Size = f.part+1, len(f.set.Parts), f.position.Load(), f.size

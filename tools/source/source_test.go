@@ -100,13 +100,13 @@ func TestLinesAreReadAsTheAPITakesThem(t *testing.T) {
 func TestCSVIsReadByItsColumns(t *testing.T) {
 	const text = "\ufeff\"till\",id,other,seg\r\n" +
 		"1796551200,a,,s\r\n" +
-		"2026-12-06 10:00:00+02,\"b,\"\"c\",\"x\ny\",s\r\n" +
+		"2026-12-06 10:00:00+02,\"b, \"\"c\",\"x\ny\",s\r\n" +
 		"2026-12-06\r\n" +
 		",e,,s\r\n" +
 		"2026-07-01T00:00:00,f,,s\r\n"
 	want := []source.Found{
 		{Membership: client.Membership{ID: "a", Segment: "s", Expiry: 1796551200}, Place: "line 2", Mark: "1"},
-		{Membership: client.Membership{ID: "b,\"c", Segment: "s", Expiry: at("2026-12-06T08:00:00Z")}, Place: "line 3", Mark: "2"},
+		{Membership: client.Membership{ID: "b, \"c", Segment: "s", Expiry: at("2026-12-06T08:00:00Z")}, Place: "line 3", Mark: "2"},
 		{Problem: "only 1 field", Place: "line 5", Mark: "3"},
 		{Problem: "no expiry", Place: "line 6", Mark: "4"},
 		{Membership: client.Membership{ID: "f", Segment: "s", Expiry: at("2026-06-30T22:00:00Z")}, Place: "line 7", Mark: "5"},
@@ -138,8 +138,8 @@ func TestCSVRefusesAFieldTooMany(t *testing.T) {
 }
 
 func TestCSVWithAnotherDelimiter(t *testing.T) {
-	c := file(source.CSV, "id;segment;expired_segment\na,b;s;1796551200\n", time.UTC)
-	wantFound(t, readAll(t, c, ""), []source.Found{{Membership: client.Membership{ID: "a,b", Segment: "s", Expiry: 1796551200}, Place: "line 2", Mark: "1"}})
+	c := file(source.CSV, "id;segment;expired_segment\na, b;s;1796551200\n", time.UTC)
+	wantFound(t, readAll(t, c, ""), []source.Found{{Membership: client.Membership{ID: "a, b", Segment: "s", Expiry: 1796551200}, Place: "line 2", Mark: "1"}})
 }
 
 // Decoded, it would be the name of another user.

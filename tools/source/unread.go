@@ -1,60 +1,117 @@
 package source
 
 import (
-	"errors"
+	"fmt"
+	"regexp"
 	"slices"
-	"strings"
+	"strconv"
+	"time"
 
+	"headcount/internal/record"
+	"headcount/internal/shell"
 	"headcount/internal/timeparse"
 )
 
-const (
-	unreadValuesMax = 100   // of one column that are looked at, since that takes longer than reading a record
-	unreadNamesMax  = 1_000 // objects may have any number
-)
-
-// took tells which columns are read, and warns of a list of segments that is not.
-func (f *File) took(names []string, at layout) {
+// took tells which columns are read. It returns a doubt if a list of segments is passed over for another column.
+func (f *File) took(names []string, at layout) error {
 	f.Notes.took(names, at)
 	list := slices.IndexFunc(names, namesList)
 	switch {
-	case list < 0 || slices.Contains(at[:], list) || !isOpen(f.Columns, roleSegment):
+	case list < 0 || slices.Contains(at[:], list) || !isOpen(f.Columns, roleSegment) || f.IDsOnly:
 	case at[roleSegment] >= 0:
-		f.Notes.warn(warnUnreadList, "%q is not read, because %q gives the segment: name the one to read with --columns ID,SEGMENT", names[list], names[at[roleSegment]])
+		return fmt.Errorf("the columns %q and %q may both be the segment: name the right one with --columns ID,SEGMENT", names[at[roleSegment]], names[list])
 	default:
-		f.Notes.warn(warnUnreadList, "%q is not read, because --segment or the name of a folder gives the segment %q", names[list], f.Segment)
+		f.Notes.tell("%q is not read, because --segment or the name of a folder gives the segment %q", names[list], f.Segment)
 	}
+	return nil
 }
 
-// mayMissExpiry reports whether records get the expiry of --expires-in, while one of their own may be in a column that
-// is not recognized. Users who have expired would count then.
+// mayMissExpiry reports whether records get a default expiry, while one of their own may be in a column that is not recognized.
+// Users who have expired would count then.
 func (f *File) mayMissExpiry(at layout) bool {
-	return f.Expiry != 0 && !f.endsByFolder && at[roleExpiry] < 0 && at[roleLifetime] < 0 && isOpen(f.Columns, roleExpiry) && f.Notes.wants(warnUnreadExpiry)
+	return f.needs(roleExpiry) && !f.endsByFolder && at[roleExpiry] < 0 && at[roleLifetime] < 0 && isOpen(f.Columns, roleExpiry)
 }
 
-func (f *File) warnOfTimes(column string) {
-	if isMarkColumn(column) { // the sieve warns of it
-		return
+// endKind is how a column that is not read may give the end of a membership.
+type endKind int
+
+const (
+	endNever    endKind = iota
+	endIfAhead          // by a time in the future: created_at and last_seen are no expiries
+	endIfTime           // by any time
+	endIfLength         // by a length of time
+)
+
+// The names, as [plainName] has them, of columns that suggest the end of a membership.
+var (
+	namesLifetime = regexp.MustCompile(`^(ttl|lifetime|expires?in|expires?after|validfor)(in)?(s|ms|secs|seconds|minutes|hours|days)?$`)
+	namesEnd      = regexp.MustCompile(`expir|until|deadline|^(valid|active|date)?(to|till|thru|through)(date)?$|^(membership|subscription|trial)?end(s|ed)?(at|on|date|time)?$`)
+)
+
+func endByName(column string) endKind {
+	switch name := plainName(column); {
+	case markOf(column) != record.NoMark: // its times say no
+		return endNever
+	case namesLifetime.MatchString(name):
+		return endIfLength
+	case namesEnd.MatchString(name):
+		return endIfTime
 	}
-	f.Notes.warn(warnUnreadExpiry, `%.100q holds times and is not read, so --expires-in applies: if it is the expiry, say "--columns ,,%.100[1]s"; if not, "--columns ,,-"`, column)
+	return endIfAhead
 }
 
-// unread counts the values that were looked at, by the name of a column that is not read.
-type unread map[string]int
+const (
+	// aheadMin keeps the times of events from passing for the future, whatever their zone is.
+	aheadMin = 48 * time.Hour
+	// numbersAheadMax tells Unix times from phone numbers and keys of as many digits.
+	numbersAheadMax = 2 * 365 * 24 * time.Hour
+)
 
-// look warns if a value of such a column looks like a time.
-func (u unread) look(f *File, column, value string) {
-	seen := u[column]
-	if seen == unreadValuesMax || seen == 0 && len(u) == unreadNamesMax {
-		return
+// doubtUnread doubts a value that may be the expiry of its record. It stops watching a column that holds no times.
+func (f *File) doubtUnread(r *rawRecord, c *sieveColumn, value string) {
+	var isEnd bool
+	switch c.end {
+	case endIfLength:
+		isEnd = lifetime(value) != 0
+	case endIfTime:
+		_, isEnd = f.timeOf(value)
+	default:
+		at, isTime := f.timeOf(value)
+		if isEnd = isTime && time.Until(at) > aheadMin; !isTime {
+			c.end = endNever
+		}
 	}
-	if value = valueOf(value); value == "" {
-		return
+	if isEnd {
+		r.doubtFile("the column %.100q may be the expiry, and is not read: if it is, say --columns %s; if not, say --columns ,,-", c.name, columnsWithEnd(c))
 	}
-	u[column]++
-	_, err := f.Instants.Expiry(value)
-	milliseconds := errors.Is(err, timeparse.ErrUnit) && len(value) == len("1830000000000") && strings.HasPrefix(value, "1")
-	if err == nil || milliseconds || errors.Is(err, timeparse.ErrOrder) {
-		f.warnOfTimes(column)
+}
+
+func columnsWithEnd(c *sieveColumn) string {
+	if c.end == endIfLength {
+		return shell.Quote(fmt.Sprintf(",,,,%.100s", c.name))
 	}
+	return shell.Quote(fmt.Sprintf(",,%.100s", c.name))
+}
+
+// timeOf reads a value that may be a time, in seconds or milliseconds if it is a number. Of a date that may begin with the day
+// or the month, it returns the earlier reading.
+func (f *File) timeOf(value string) (at time.Time, isTime bool) {
+	if number, err := strconv.ParseFloat(value, 64); err == nil {
+		if number >= 1e12 {
+			number /= 1000
+		}
+		isTime = number >= timeparse.Earliest && number < float64(time.Now().Add(numbersAheadMax).Unix())
+		return time.Unix(int64(number), 0), isTime
+	}
+	parser := f.Instants
+	for _, parser.Order = range [...]timeparse.Order{f.Instants.Order, timeparse.DayFirst, timeparse.MonthFirst} {
+		reading, err := parser.Parse(value)
+		if err == nil && parser.Order == f.Instants.Order {
+			return reading, true
+		}
+		if err == nil && (!isTime || reading.Before(at)) {
+			at, isTime = reading, true
+		}
+	}
+	return at, isTime
 }

@@ -1,7 +1,6 @@
 package source
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -34,9 +33,10 @@ type rawRecord struct {
 	otherTitle bool // because of a condition on the segment
 	texts      [roleCount]string
 	isText     [roleCount]bool // it cannot be a number, or stand for no value: the file has types and says so
+	isExact    [roleCount]bool // an export has put an apostrophe before it, so it is as the cluster has it
 	noExpiry   bool            // it has no such field, so the cluster gives it an expiry
 	problem    string          // why it has no values; "": it has
-	doubt      doubt           // stops the command, unless the record is unwanted
+	doubt      error           // see [rawRecord.doubtFile]
 
 	listed bool // titles take the place of texts[roleSegment]
 	titles []string
@@ -44,7 +44,8 @@ type rawRecord struct {
 	hasInstant bool // expiresAt takes the place of texts[roleExpiry]
 	expiresAt  time.Time
 
-	mayHaveApostrophe bool // in front of names; see [fromSheetText]
+	inTable           bool // it is a row of a text or of a sheet, whose numbers a person may have formatted
+	mayHaveApostrophe bool // in front of names; see [csvsafe.FromPlain]
 	mayBeHalved       bool // U+FFFD in a name may stand for half a character
 }
 
@@ -75,11 +76,10 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 	}
 	if f.LowerCase && utf8.ValidString(found.ID) { // ToLower would mend it into another user's
 		found.ID = strings.ToLower(found.ID)
-	} else if !f.Verbatim {
-		f.warnOfCapitals(found.ID)
 	}
 	if f.IDsOnly {
-		f.checkErased(found)
+		found.Remove = true
+		found.refuse(nameProblem(roleID, found.ID, true))
 		return append(titles, ""), nil
 	}
 	titles = f.titles(found, r, titles)
@@ -89,8 +89,8 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 	}
 	found.Remove = remove || f.Remove
 	found.refuse(problem)
-	if !f.Verbatim && !found.Remove && !f.removed { // to remove what is no user does no harm
-		f.doubtID(found)
+	if !f.Verbatim && !r.listed && f.Segment == "" {
+		found.refuse(f.doubtList(titles))
 	}
 	// The import checks the names of every source. A list has to be checked before, to be refused whole.
 	check := func(what role, name string) {
@@ -121,9 +121,6 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 			f.moveExpiries(time.Now().Unix())
 		}
 		found.Expiry, found.Problem, err = f.expiry(r)
-		if text := cmp.Or(r.texts[roleExpiry], r.texts[roleLifetime]); isSheetError(text) && found.Problem == "" {
-			f.Notes.warn(warnErrorAsExpiry, "its expiry is %s, the error of a formula or one that was never calculated, and counts as missing: correct the sheet, and save it again", text)
-		}
 	}
 	return titles, err
 }

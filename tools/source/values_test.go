@@ -14,7 +14,7 @@ import (
 
 func TestCellsAreSplitIntoTitles(t *testing.T) {
 	for _, c := range []struct{ separators, cell, want string }{
-		{"|", "a | b||c,d|", "a/b/c,d"},
+		{"|", "a | b||c, d|", "a/b/c, d"},
 		{", ", "New York, Rome", "New York/Rome"},
 		{" ", "a  b", "a/b"},
 		{"·", "a·é", "a/é"},
@@ -138,8 +138,11 @@ func TestALaterFileMayLackAFieldThatIsNamed(t *testing.T) {
 			return f
 		}
 		readAll(t, part(first), mark)
-		if got := readAll(t, part(without), ""); len(got) != 1 || !strings.Contains(got[0].Warning, `"until"`) {
+		if got := readAll(t, part(without), ""); len(got) != 1 || got[0].Problem != "" {
 			t.Errorf("after mark %q: %+v", mark, got)
+		}
+		if got, err := read(t, part(strings.Replace(with, "until", "Until", 1))); !strings.Contains(fmt.Sprint(err), `"Until" in place of "until"`) {
+			t.Errorf("another spelling after mark %q: %+v, %v", mark, got, err)
 		}
 	}
 }
@@ -151,14 +154,13 @@ func TestNotesAreGivenOnceForAllFiles(t *testing.T) {
 		f := headless(text)
 		f.Notes = notes
 		for _, found := range readAll(t, f, "") {
-			if found.Note+found.Warning != "" {
-				said = append(said, found.ID+": "+found.Note+found.Warning)
+			if found.Note != "" {
+				said = append(said, found.ID+": "+found.Note)
 			}
 		}
 	}
 	want := []string{
 		`u1: took "id" for the ID, "title" for the segment`,
-		`u2: the segment "a|b" looks like a list, and is taken for one title: if it is a list, say --split-segments '|'`,
 		`u5: took "segments" for the segment`,
 	}
 	if !slices.Equal(said, want) {

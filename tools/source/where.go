@@ -5,9 +5,16 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"headcount/internal/csvsafe"
 )
 
-const skippedTitlesMax = 100_000 // as many as a cluster can hold
+const titlesKeptMax = 100_000 // as many as a cluster can hold
+
+const (
+	addressesLookedMax = 100 // values of one column, before it is taken to have no addresses
+	absentWatchedMax   = 100 // columns that are watched beyond the end of a short row
+)
 
 // Condition compares a column with a value. Case matters only for the ID and the segment, and an empty value stands for
 // a null too. A record must equal one of the values that are given for a column, and none of those with Not.
@@ -24,10 +31,12 @@ func (f *File) whereColumns() (names []string) {
 }
 
 // sieve looks at the columns of a table that tell whether a record should be imported: those of [File.Where], and those
-// without a role that may say no, or cause a [doubt].
+// without a role that may cause a doubt.
 type sieve struct {
 	file    *File
 	columns []sieveColumn
+	tests   []int  // the columns that have conditions
+	idName  string // of the column of the ID
 	rival   string // see [Notes.rivalOfID]
 }
 
@@ -39,21 +48,31 @@ type sieveColumn struct {
 	exact         bool
 	saysNo        func(value string) bool  // nil: it is not watched
 	classOf       func(value string) class // see [classifier]; nil: it has no statuses
-	mayBeUser     bool                     // if it holds an address, since the ID is bare
-	looked        int                      // at so many values
+	isNamed       bool                     // its name suggests what it is watched for
+	isMark        bool                     // see [marksRecords]
+	end           endKind
+	mayBeUser     bool // if it holds an address, and the ID is none
+	looked        int  // for an address, at so many values
 }
 
-// isWatched reports whether the column's values may cause a warning or a doubt.
-func (c *sieveColumn) isWatched() bool { return c.saysNo != nil || c.classOf != nil || c.mayBeUser }
+// isWatched reports whether the column's values may cause a doubt.
+func (c *sieveColumn) isWatched() bool {
+	return c.saysNo != nil || c.classOf != nil || c.mayBeUser || c.end != endNever
+}
 
 func (c *sieveColumn) tested() bool { return c.anyOf != nil || c.noneOf != nil }
 
-// newSieve watches the columns whose names suggest a status, or all without a role if they are read anyway.
-func (f *File) newSieve(names []string, at layout, all bool) sieve {
+// newSieve watches all columns without a role.
+func (f *File) newSieve(names []string, at layout) sieve {
 	s, hasBareID := sieve{file: f}, f.hasBareID(names, at)
 	if hasBareID {
 		s.rival = f.Notes.rivalOfID(names, at)
 	}
+	mayMissUser := hasBareID || f.expectsAddresses(names, at)
+	if mayMissUser {
+		s.idName = names[at[roleID]]
+	}
+	var columns []sieveColumn
 	for i, name := range slices.Concat(names, absent(f.whereColumns(), names)) {
 		c := sieveColumn{name: name, at: i, isSegment: i == at[roleSegment], exact: i == at[roleID] && !f.LowerCase || i == at[roleSegment]}
 		for _, condition := range f.Where {
@@ -66,21 +85,43 @@ func (f *File) newSieve(names []string, at layout, all bool) sieve {
 		if i >= len(names) {
 			c.at = -1
 		} else if c.anyOf == nil && !slices.Contains(at[:], i) && f.Notes != nil {
-			traits := f.Notes.traitsOf(name)
-			c.saysNo, c.classOf = traits.saysNo, traits.classOf
-			if c.saysNo == nil && (all || c.tested()) {
-				c.saysNo = isRefusal
-			}
-			if c.classOf != nil && len(f.Columns) > 0 && at[roleID] >= 0 && f.RemoveIf == nil && marksRecords(name) { // see [File.checkMeantForAll]
-				c.classOf = nil
-			}
-			c.mayBeUser = hasBareID && (f.isStrict() || all && f.Notes.wants(warnBareID))
+			f.setWatches(&c, at)
+			c.mayBeUser = mayMissUser
 		}
 		if c.tested() || c.isWatched() {
-			s.columns = append(s.columns, c)
+			columns = append(columns, c)
 		}
 	}
+	s.setColumns(columns)
 	return s
+}
+
+func (s *sieve) setColumns(columns []sieveColumn) {
+	s.columns, s.tests = columns, nil
+	for i, c := range columns {
+		if c.tested() {
+			s.tests = append(s.tests, i)
+		}
+	}
+}
+
+// setWatches has a column without a role watched for what its name suggests, and for the words of a refusal.
+func (f *File) setWatches(c *sieveColumn, at layout) {
+	traits := f.Notes.traitsOf(c.name)
+	if f.mayMissExpiry(at) && (traits.end > endIfAhead || !c.tested()) {
+		c.end, c.isNamed = traits.end, traits.end > endIfAhead
+	}
+	if f.AllRecords {
+		return
+	}
+	c.saysNo, c.classOf, c.isMark = traits.saysNo, traits.classOf, traits.isMark && traits.saysNo != nil
+	c.isNamed = c.isNamed || c.saysNo != nil || c.classOf != nil
+	if c.saysNo == nil {
+		c.saysNo = isRefusal
+	}
+	if traits.isMark && f.removesAll() && len(f.Columns) > 0 && at[roleID] >= 0 { // see [File.checkMeantForAll]
+		c.classOf = nil
+	}
 }
 
 // tested returns the positions of the columns that have conditions, and fails if one is not among the names.
@@ -95,51 +136,58 @@ func (s sieve) tested(names []string) (positions []int, err error) {
 	return positions, nil
 }
 
-// sift marks a record that does not meet the conditions, and warns of one that does and says no.
-func (s sieve) sift(r *rawRecord, cell func(at int) string) {
-	for i := range s.columns {
+// sift marks a record that does not meet the conditions, and doubts one that does. The record has width cells.
+func (s sieve) sift(r *rawRecord, width int, cell func(at int) string) {
+	for _, i := range s.tests {
 		if c := &s.columns[i]; c.at < 0 {
 			s.test(r, c, "")
-		} else if c.tested() {
+		} else {
 			s.test(r, c, trim(cell(c.at)))
 		}
 	}
 	if r.unwanted {
 		return
 	}
-	if s.rival != "" && (s.file.isStrict() || s.file.Notes.wants(warnBareID)) {
-		s.file.doubtBareID(r, s.rival)
+	if s.rival != "" {
+		s.file.doubtRival(r, s.idName, s.rival)
 	}
-	for i := range s.columns {
+	leaves := s.file.OptOuts || s.file.removes(r)
+	for i := 0; i < len(s.columns) && s.columns[i].at < width+absentWatchedMax; i++ {
 		if c := &s.columns[i]; c.isWatched() {
-			s.watch(r, c, valueOf(cell(c.at)))
+			s.watch(r, c, valueOf(cell(c.at)), leaves)
 		}
 	}
 }
 
-// watch looks at a value of a column that no condition chooses by.
-func (s sieve) watch(r *rawRecord, c *sieveColumn, value string) {
+// watch looks at a value of a column that no condition chooses by. leaves says that the record ends a membership, or is an
+// opt-out.
+func (s sieve) watch(r *rawRecord, c *sieveColumn, value string, leaves bool) {
 	f := s.file
-	if c.saysNo != nil && c.saysNo(value) && !f.removes(r) {
-		f.Notes.warnOfNo(c.name, value)
-		c.saysNo = nil
+	if !leaves && c.saysNo != nil && c.saysNo(value) {
+		f.doubtNo(r, c.name, value)
 	}
-	if c.classOf != nil && (f.isStrict() && f.removes(r) || f.Notes.wants(warnStatuses) && !f.removes(r) && !slices.Contains(f.Notes.saidNo, c.name)) {
+	if c.classOf != nil && (leaves || !c.isMark) { // an addition needs no mark of deletion
 		f.doubtStatus(r, c, value)
 	}
-	if c.mayBeUser && isAddress(value) && !strings.Contains(r.texts[roleID], "@") {
-		f.doubtBareID(r, c.name)
-		c.mayBeUser = false
+	if value == "" {
+		return
 	}
-	if c.looked++; c.looked == unreadValuesMax && !f.isStrict() {
-		c.mayBeUser = false
+	if c.end != endNever && !f.removes(r) {
+		f.doubtUnread(r, c, value)
+	}
+	if c.mayBeUser {
+		if id := r.texts[roleID]; id != "" && !strings.Contains(id, "@") && isAddress(value) {
+			f.doubtRival(r, s.idName, c.name)
+		}
+		c.looked++
+		c.mayBeUser = c.looked < addressesLookedMax
 	}
 }
 
 // test applies the conditions on one column. It refuses a record of which they cannot tell.
 func (s sieve) test(r *rawRecord, c *sieveColumn, value string) {
 	if r.mayHaveApostrophe {
-		value = fromSheetText(value)
+		value = csvsafe.FromPlain(value)
 	}
 	isError := isSheetError(value)
 	day := strings.TrimSuffix(value, " 00:00:00") // a workbook does not tell a date from its midnight
@@ -169,7 +217,7 @@ func (f *File) skip(r *rawRecord) {
 		p.Skipped = map[string]bool{}
 	}
 	for _, title := range quiet.titles(new(Found), r, make([]string, 0, 1)) {
-		if !p.Skipped[title] && len(p.Skipped) < skippedTitlesMax && nameProblem(roleSegment, title, false) == "" {
+		if !p.Skipped[title] && len(p.Skipped) < titlesKeptMax && nameProblem(roleSegment, title, false) == "" {
 			p.Skipped[strings.Clone(title)] = true
 		}
 	}

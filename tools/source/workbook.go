@@ -39,9 +39,38 @@ func (f *File) readWorkbook(ctx context.Context, part parts.Part, mark string, t
 	case err != nil:
 		return err
 	case others:
-		f.Notes.warn(warnOtherSheets, "only the sheet %q is read, and not %.200q: say which to read with --sheet", sheet.Name, sheet.Others)
+		if err := f.doubtSheets(interruptible{ctx, file}, part.Size, sheet); err != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+		f.Notes.tell("only the sheet %q is read, because no other has the columns", sheet.Name)
 	}
 	return f.emitter("row", take).emitAll(ctx, from, after, sheet.HasUTF16)
+}
+
+// sheetsLookedMax is in how many other sheets records are looked for. Each reads all shared texts of the workbook again.
+const sheetsLookedMax = 8
+
+// doubtSheets doubts a workbook whose other sheets may have records too.
+func (f *File) doubtSheets(file io.ReaderAt, size int64, first *workbook.Sheet) error {
+	quiet := *f
+	quiet.Notes = nil
+	for i, name := range first.Others {
+		if i == sheetsLookedMax || quiet.hasRecords(file, size, name) {
+			return fmt.Errorf("the sheet %q may have records too, beside %q: say which to read with --sheet", name, first.Name)
+		}
+	}
+	return nil
+}
+
+// hasRecords reports whether a sheet has the columns and a row below them, or cannot be opened.
+func (f *File) hasRecords(file io.ReaderAt, size int64, name string) bool {
+	sheet, err := workbook.Open(file, size, name)
+	if err != nil {
+		return true
+	}
+	defer sheet.Close()
+	from, err := f.openSheet(sheet)
+	return err == nil && from.next(new(rawRecord)) != io.EOF
 }
 
 // interruptible fails once a context has ended, since a large workbook is read for long before its first row.
@@ -61,7 +90,7 @@ func (i interruptible) ReadAt(p []byte, at int64) (int, error) {
 func (f *File) openSheet(sheet *workbook.Sheet) (records, error) {
 	from := &sheetRows{sheet: sheet, file: f}
 	if _, err := from.next(); err == io.EOF {
-		return nil, errEmptyFile
+		return nil, ErrEmptyFile
 	} else if err != nil {
 		return nil, err
 	}
@@ -91,10 +120,8 @@ func (s sheetRecords) next(r *rawRecord) error {
 	}
 	if r.unwanted {
 		for _, c := range s.table.sieve.columns {
-			if c.anyOf != nil && s.file.Notes.wants(warnSpelling) {
-				if problem := spellingProblem(c.name, c.anyOf, s.fields[c.at]); problem != "" {
-					s.file.Notes.warn(warnSpelling, "row %d is skipped, and %s", s.line, problem)
-				}
+			if problem := spellingProblem(c.name, c.anyOf, s.fields[c.at]); problem != "" {
+				return fmt.Errorf("row %d: %s", s.line, problem)
 			}
 		}
 		return nil
@@ -108,25 +135,30 @@ func (s sheetRecords) next(r *rawRecord) error {
 		return nil
 	}
 	if s.sheet.Hidden() {
-		s.file.doubtRecord(r, warnHiddenRow, "row %d is hidden or filtered out, and such rows are read all the same", s.line)
+		s.file.doubtChoice(r, "it is hidden or filtered out")
+	}
+	if s.refusal != "" && !s.file.OptOuts && !s.file.removes(r) {
+		s.file.doubtChoice(r, "a cell beside the table says %.40q, in a column that needs a name", s.refusal)
 	}
 	for what, at := range s.table.at {
 		if at >= 0 {
-			r.problem = cmp.Or(s.mergeProblem(at), s.roleProblem(r, role(what), s.fields[at]), r.problem)
+			r.problem = cmp.Or(s.cellProblem(at), s.roleProblem(r, role(what), s.fields[at]), r.problem)
 		}
 	}
 	for _, c := range s.table.sieve.columns {
 		if c.tested() {
-			r.problem = cmp.Or(s.mergeProblem(c.at), spellingProblem(c.name, c.noneOf, s.fields[c.at]), r.problem)
+			r.problem = cmp.Or(s.cellProblem(c.at), spellingProblem(c.name, c.noneOf, s.fields[c.at]), r.problem)
 		}
 	}
 	return nil
 }
 
-// mergeProblem says why merged cells leave a field that is read in doubt.
-func (s sheetRecords) mergeProblem(at int) string {
+// cellProblem says why merged cells or a formula leave a field that is read in doubt.
+func (s sheetRecords) cellProblem(at int) string {
 	const advice = ": unmerge the cells, and give each its value"
 	switch f, name := s.fields[at], s.table.names[at]; {
+	case f.Kind == workbook.Uncalculated:
+		return fmt.Sprintf("its %.100q is a formula for which the workbook stores no result, or stores 0 and is marked for recalculation: open the workbook in a spreadsheet, and save it", name)
 	case f.covered:
 		return fmt.Sprintf("its %.100q has a value of its own, %.40q, below a merged cell that shows another value%s", name, f.Text, advice)
 	case f.Text != "" && f.Column != s.columns[at] && slices.Contains(s.table.at[:], at): // as by a heading across the table

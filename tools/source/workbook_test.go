@@ -70,10 +70,10 @@ type bookCase struct {
 	book
 	options string
 	want    string // as [inShort] writes it, where … stands for any text
-	warning string // a part of it; "": none
+	note    string // a part of what is said beside the columns that were taken
 }
 
-func readBook(t *testing.T, files tree, options string) (records, warnings string) {
+func readBook(t *testing.T, files tree, options string) (records, notes string) {
 	tree{"a.xlsx": files.zipped(t)}.enter(t)
 	like := withEnd
 	like.Notes = &source.Notes{}
@@ -92,18 +92,18 @@ func readBook(t *testing.T, files tree, options string) (records, warnings strin
 	}
 	all, err := readFiles(t, like, "", "a.xlsx")
 	for _, found := range all {
-		warnings += found.Warning
+		notes += found.Note
 	}
-	return inShort(all, err), warnings + source.ProgressOf(&like).Warning
+	return inShort(all, err), notes + source.ProgressOf(&like).Note
 }
 
 func wantBooks(t *testing.T, cases map[string]bookCase) {
 	t.Helper()
 	for name, c := range cases {
-		got, warnings := readBook(t, c.tree(), c.options)
+		got, notes := readBook(t, c.tree(), c.options)
 		pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(c.want), "…", ".*") + "$"
-		if !regexp.MustCompile(pattern).MatchString(got) || !strings.Contains(warnings, c.warning) || c.warning == "" && warnings != "" {
-			t.Errorf("%s:\n got %.500s, and the warning %q\nwant %s, and %q", name, got, warnings, c.want, c.warning)
+		if !regexp.MustCompile(pattern).MatchString(got) || !strings.Contains(notes, c.note) {
+			t.Errorf("%s:\n got %.500s, and the note %q\nwant %s, and %q", name, got, notes, c.want, c.note)
 		}
 	}
 }
@@ -142,7 +142,7 @@ func TestWhatAFormatAddsIsRead(t *testing.T) {
 		"a day as it is shown": {
 			book: book{rows: "id|day\nu1|46539~dd/mm/yyyy"}, options: "--segment=a day!=01/06/2027", want: `row 2: its "day" is read as 2027-06-01 00:00:00…`,
 		},
-		"a status by a format": {book: book{rows: "id|status\nu1|2~[=2]\"unsubscribed\";\"active\""}, options: "--segment=a", want: "u1 a", warning: `says "unsubscribed"`},
+		"a status by a format": {book: book{rows: "id|status\nu1|2~[=2]\"unsubscribed\";\"active\""}, options: "--segment=a", want: `error: row 2: the column "status" says "unsubscribed"…`},
 	})
 }
 
@@ -161,8 +161,8 @@ func TestConditionsOnTimesThatAreShownOtherwise(t *testing.T) {
 		"a weekday as a date":  {book: one("46538~dddd"), options: "--segment=a day!=2027-05-31"},
 		"no empty day":         {book: one("46538~dddd"), options: "--segment=a day!=", want: "u1 a"},
 		"a word beside dates":  {book: one("46538~dddd, d mmmm"), options: "--segment=a day!=never", want: "u1 a"},
-		"a weekday is chosen":  {book: one("46538~dddd"), options: "--segment=a day=Monday", warning: "cannot compare"},
-		"a day is chosen":      {book: one("46538~dd/mm/yyyy"), options: "--segment=a day=31/05/2027", warning: "cannot compare"},
+		"a weekday is chosen":  {book: one("46538~dddd"), options: "--segment=a day=Monday", want: "error: " + refused},
+		"a day is chosen":      {book: one("46538~dd/mm/yyyy"), options: "--segment=a day=31/05/2027", want: "error: " + refused},
 		"another is chosen":    {book: one("46538~dddd"), options: "--segment=a day=2027-06-01"},
 	})
 }
@@ -196,7 +196,7 @@ func TestMergedCellsAllHaveTheirValue(t *testing.T) {
 		"a title and a wide header": {book: book{rows: "Our list\nid||segment\nu1||a", merged: "A1:C1 A2:B2 A3:B3"}, want: "u1 a"},
 		"a header of two rows": {
 			book: book{rows: "id|sent\n|mail|sms\nu1\nid|sent\n|mail", merged: "A1:A2 B1:C1 A4:A5"}, options: "--segment=a",
-			want: "row 2: its ID is empty…, u1 a, row 5: its ID is empty…", warning: "beside the table",
+			want: "row 2: its ID is empty…, u1 a, row 5: its ID is empty…", note: "beside the table",
 		},
 	})
 }
@@ -209,9 +209,25 @@ func TestTheTotalsOfATableAreNoRecord(t *testing.T) {
 		}}
 	}
 	wantBooks(t, map[string]bookCase{
-		"totals":           {book: table(`ref="A1:B4" totalsRowCount="1"`), options: "--segment=a", want: "ada a, ben a", warning: "row 4 has the totals"},
-		"none":             {book: table(`ref="A1:B4" totalsRowCount="0"`), options: "--segment=a", want: "ada a, ben a, Total a"},
-		"of another table": {book: table(`ref="D1:E3" totalsRowCount="1"`), options: "--segment=a", want: "ada a, ben a, Total a"},
+		"totals":           {book: table(`ref="A1:B4" totalsRowCount="1"`), options: "--segment=a", want: "ada a, ben a", note: "row 4 has the totals"},
+		"none":             {book: table(`ref="A1:B4" totalsRowCount="0"`), options: "--segment=a --verbatim", want: "ada a, ben a, Total a"},
+		"of another table": {book: table(`ref="D1:E3" totalsRowCount="1"`), options: "--segment=a", want: "ada a, ben a, row 4: its ID is a placeholder…"},
+	})
+}
+
+func TestWhatLiesBesideTheTableMayBeADoubt(t *testing.T) {
+	withSecond := func(rows string) book {
+		return book{rows: "id\nu1", files: tree{
+			"_rels/book.rels": `<Relationships><Relationship Id="w" Type="x/worksheet" Target="sheet"/><Relationship Id="x" Type="x/worksheet" Target="second"/></Relationships>`,
+			"book":            `<workbook><sheets><sheet name="Users" id="w"/><sheet name="More" id="x"/></sheets></workbook>`,
+			"second":          book{rows: rows}.tree()["sheet"],
+		}}
+	}
+	wantBooks(t, map[string]bookCase{
+		"more users":       {book: withSecond("email\nu2"), options: "--segment=a", want: `error: the sheet "More" may have records too…--sheet`},
+		"a sheet of prose": {book: withSecond("Sent by Ann"), options: "--segment=a", want: "u1 a", note: `only the sheet "Users"`},
+		"a remark":         {book: book{rows: "id\nu1|called"}, options: "--segment=a", want: "u1 a", note: "beside the table"},
+		"a refusal":        {book: book{rows: "id\nu1\nu2|Unsubscribed"}, options: "--segment=a", want: `error: row 3: a cell beside the table says "Unsubscribed"…`},
 	})
 }
 
@@ -226,7 +242,7 @@ func TestUnusualWorkbooksAreRead(t *testing.T) {
 				`<mc:Fallback><xf/></mc:Fallback></mc:AlternateContent><xf numFmtId="164"/></cellXfs></s>`,
 		}}},
 		"a result that may be none": {
-			book: book{rows: "id|segment|remove\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: `row 2: its removal field is "#N/A"…`, warning: "stores 0 and is marked for recalculation",
+			book: book{rows: "id|segment|remove\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: `row 2: its "remove" is a formula…stores 0 and is marked for recalculation…`,
 		},
 		"such a result, not read": {book: book{rows: "id|segment|spend\nu1|a|<c><f>1-1</f><v>0</v></c>"}, want: "u1 a"},
 	})
@@ -253,7 +269,7 @@ func TestWorkStaysInProportionToAWorkbook(t *testing.T) {
 		"a shared text":        {book: shared(32_767), want: repetitive},
 		"a merged text":        {book: book{rows: "id|segment|note\nu|a|" + strings.Repeat("x", 32_767) + strings.Repeat("\nu|a", 3000), merged: "C2:C9999"}, want: repetitive},
 		"a wide header":        {book: book{rows: "id|segment" + strings.Repeat("|x", 16_000) + strings.Repeat("\nu|a", 1000)}, want: repetitive},
-		"a long format":        {book: book{rows: "id|segment|n\nu|a|1~" + strings.Repeat("0", 1000) + strings.Repeat("\nu|a|"+strings.Repeat(`<c s="1"><v>1</v></c>`, 100), 100)}, want: repetitive, warning: "beside"},
+		"a long format":        {book: book{rows: "id|segment|n\nu|a|1~" + strings.Repeat("0", 1000) + strings.Repeat("\nu|a|"+strings.Repeat(`<c s="1"><v>1</v></c>`, 100), 100)}, want: repetitive},
 	})
 
 	allocated := func(head, cell string) uint64 {

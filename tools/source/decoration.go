@@ -1,0 +1,108 @@
+package source
+
+import (
+	"net/netip"
+	"regexp"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// What mail programs, spreadsheets, editors and terminals put around a name. The rules only refuse, and never repair: they
+// cannot know which form the cluster has.
+
+// isPlain reports whether an ID has only letters and digits of ASCII, with single hyphens or underscores between them. Most
+// IDs do, and skip the slower checks.
+func isPlain(id string) bool {
+	afterMark := true
+	for i := range len(id) {
+		c := id[i]
+		isMark := c == '-' || c == '_'
+		if isMark && afterMark || !isMark && (c < '0' || c > '9') && (c|' ' < 'a' || c|' ' > 'z') {
+			return false
+		}
+		afterMark = isMark
+	}
+	return !afterMark
+}
+
+func isQuote(r rune) bool { return r == '`' || unicode.Is(unicode.Quotation_Mark, r) }
+
+func ends(text string) (first, last rune) {
+	first, _ = utf8.DecodeRuneInString(text)
+	last, _ = utf8.DecodeLastRuneInString(text)
+	return first, last
+}
+
+// isWrapped reports whether a whole title stands in quotes or in markup. Titles are prose, so `TV 55"` and `Sports (EU)` pass.
+func isWrapped(title string) bool {
+	first, last := ends(strings.TrimPrefix(title, "=")) // ="007" keeps a spreadsheet from converting a name
+	return isQuote(first) && isQuote(last) || first == '<' && last == '>' || first == '*' && last == '*'
+}
+
+var (
+	// A bullet, a comment or the number of an item; a link; a byte order mark that was read as Latin-1.
+	decorationBefore = regexp.MustCompile(`^(([-+*#–—]+|//|\d+[.):])\s|(?i:mailto|smtp|tel):|ï»¿)`)
+	// A comment; a text that was cut short; the end of a line, as Excel, terminals and programs spell it out.
+	decorationAfter = regexp.MustCompile(`\s(#|//|--)|(\.\.\.|_x000[AD]_|\^M|\\r|\\n)$`)
+)
+
+// isDecorated reports whether an ID has something around it. It allows for {3F2504E0-4F89}, (555) 010-0123 and base64.
+func isDecorated(id string) bool {
+	first, last := ends(id)
+	switch {
+	case isQuote(first), strings.ContainsRune("<[>•◦▪‣·", first):
+		return true
+	case isQuote(last), strings.ContainsRune(">])…", last):
+		return true
+	case first == last && (first == '*' || first == '~'), first == '{' && strings.ContainsAny(id, `"'@`):
+		return true
+	case strings.IndexByte(id, '@') > 0 && strings.Contains(id, ".") && !isBareAddress(id, last):
+		return true
+	}
+	// The expressions are slow, and each of their alternatives needs one of these characters.
+	return strings.ContainsAny(id, " :ï_^\\\u00a0") && (decorationBefore.MatchString(id) || decorationAfter.MatchString(id)) || strings.HasSuffix(id, "...")
+}
+
+// isBareAddress reports whether nothing stands beside the email address in an ID, except a provider as in auth0|ann@example.com.
+func isBareAddress(id string, last rune) bool {
+	hasMore := strings.ContainsFunc(id, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`<>()[]",;?`, r) })
+	return !hasMore && (unicode.IsLetter(last) || unicode.IsDigit(last) || unicode.IsMark(last))
+}
+
+var tableFooter = regexp.MustCompile(`^\(?\d+ (rows?|records?)\b`)
+
+// isTableLine reports whether an ID is the ruler or the footer of a table, as psql, mysql or Markdown draw it.
+func isTableLine(id string) bool {
+	return strings.TrimLeftFunc(id, isDrawn) == "" || strings.Contains(id, " r") && tableFooter.MatchString(id)
+}
+
+func isDrawn(r rune) bool { return strings.ContainsRune("-=+|:_*~# ", r) || r >= '─' && r <= '╿' }
+
+// isRuler reports whether a whole row is a line of dashes.
+func isRuler(fields []string) bool {
+	hasDashes := false
+	for _, field := range fields {
+		if strings.TrimLeftFunc(field, isDrawn) != "" {
+			return false
+		}
+		hasDashes = hasDashes || strings.Contains(field, "--") || strings.Contains(field, "──")
+	}
+	return hasDashes
+}
+
+var (
+	groupedNumber = regexp.MustCompile(`^-?([1-9]\d{0,2}([.,'’ \x{a0}\x{202f}]\d{3})+([.,]0+)?|\d+,0+)$`)
+	phoneNumber   = regexp.MustCompile(`^[+(0][\d() -]{6,24}$`)
+)
+
+// isGrouped reports whether a text is a number with separators between its thousands, or with decimals that a format has added.
+func isGrouped(text string) bool {
+	if strings.ContainsFunc(text, unicode.IsLetter) || !groupedNumber.MatchString(text) {
+		return false
+	}
+	_, err := netip.ParseAddr(text)
+	return err != nil
+}
+
+func isPhoneNumber(id string) bool { return phoneNumber.MatchString(id) }
