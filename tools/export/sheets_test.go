@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/internal/csvsafe"
 	"headcount/tools/source"
 )
 
@@ -81,6 +82,19 @@ func TestAPlainExportHasNoFormulaAndIsReadBack(t *testing.T) {
 		}
 	}
 	wantImported(t, exported.String(), true, names...)
+
+	// A download has one column, so nothing but its quotes tells a separator from a part of the ID.
+	for _, id := range names[:300] {
+		var got []string
+		from := source.File{From: strings.NewReader("id\n" + string(csvsafe.AppendPlain(nil, id)) + "\n"), Values: source.Values{Verbatim: true, Segment: "news", Expiry: 1830000000}}
+		err := from.Read(t.Context(), "", func(f source.Found) error {
+			got = append(got, f.ID+f.Problem)
+			return nil
+		})
+		if err != nil || !slices.Equal(got, []string{id}) {
+			t.Errorf("the ID %q is read as %q: %v", id, got, err)
+		}
+	}
 }
 
 func TestExportsOfEarlierReleasesKeepTheirNames(t *testing.T) {
