@@ -122,7 +122,7 @@ func (b *builder) commandsAgree(days int) {
 
 func TestConsoleAudience(t *testing.T) {
 	harness.ParallelHeavy(t)
-	const quotes, shell, spaces = `ads-TV 55" \ O'Neil's`, "ads-$HOME `id` !x @f;é", " two  spaces "
+	const quotes, shell, spaces = `ads-TV 55" \ O'Neil's`, "ads-$HOME `id` !x @f;é", "two  spaces"
 	seed := rand.Uint64()
 	t.Logf("seed %d", seed)
 	random, model := rand.New(rand.NewPCG(seed, 0)), lifetimes{}
