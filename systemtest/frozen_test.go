@@ -52,7 +52,7 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 			{"lookup u1 u2", 0, "u2"},
 			{"audience a", 0, "2"},
 			{"rank a", 0, "b "},
-			{"seed --users 10", 0, "10"},
+			{"seed --users 10 --force", 0, "10"},
 			{"import --expires-in 1d " + list, 0, "1 created"},
 			{"backup --to " + filepath.Join(t.TempDir(), "backup"), 0, "wrote"},
 		},

@@ -130,7 +130,7 @@ func TestAnExportThatMeetsAReplacementIsWholeOrFails(t *testing.T) {
 			t.Fatalf("nothing was exported: %v: %s", export.Wait(), &said)
 		}
 		s.await(http.MethodDelete, "/users/u9999", "", http.StatusOK, "")
-		importList(t, s.Nodes[0].Base, replaced, "u", 100, "--replace").Want(t, 0, "replaced")
+		importList(t, s.Nodes[0].Base, replaced, "u", 100, "--replace", "--max-shrink", "100%").Want(t, 0, "replaced")
 		text, err := io.ReadAll(output)
 		err = errors.Join(err, export.Wait())
 		lines := strings.Count(string(text), "\n")

@@ -32,12 +32,12 @@ type change struct {
 // allowedShrink returns the percentage of its members that a segment may lose. limit is as [Options.MaxShrink].
 func allowedShrink(members uint64, limit *float64) float64 {
 	switch {
-	case members == 0, limit == nil && members < guardedMembersMin:
+	case limit != nil:
+		return *limit
+	case members < guardedMembersMin:
 		return AnyShrink
-	case limit == nil:
-		return maxShrinkDefault
 	}
-	return *limit
+	return maxShrinkDefault
 }
 
 // CheckShrink fails with [ErrShrinks] if a count would fall by more than a limit, which is as [Options.MaxShrink].
@@ -71,19 +71,19 @@ func (m *importer) checkShrinks(ctx context.Context, lists *lists) error {
 	if m.allowsAnyShrink() {
 		return nil
 	}
-	for _, title := range lists.spool.Keys() {
-		before, err := m.countNow(ctx, title)
-		if err != nil {
-			return ExplainUncounted(err)
-		}
-		if allowedShrink(before, m.o.MaxShrink) == AnyShrink {
+	segments, err := m.headcount.Counts(ctx, client.Linearizable())
+	if err != nil {
+		return ExplainUncounted(err)
+	}
+	for _, s := range segments {
+		if lists.byTitle[s.Title] == nil || allowedShrink(s.UsersCount, m.o.MaxShrink) == AnyShrink {
 			continue // counting a list takes a pass over it
 		}
-		after, err := lists.members(title)
+		after, err := lists.members(s.Title)
 		if err != nil {
 			return err
 		}
-		if err := CheckShrink(title, before, after, m.o.MaxShrink); err != nil {
+		if err := CheckShrink(s.Title, s.UsersCount, after, m.o.MaxShrink); err != nil {
 			return err
 		}
 	}
