@@ -4,7 +4,7 @@ import "fmt"
 
 // A few bytes can stand for any number of rows, and a dictionary can repeat a long value in each. So the rows and the bytes
 // that come out of a file are bounded by its size. Usual files have less than one row for each byte, and consecutive
-// numbers in deltas under zstd a few thousand.
+// numbers in deltas under zstd a few hundred.
 const (
 	inflationMax = 10_000 // rows or bytes, for each byte of the file
 	rowsFree     = 100_000_000
