@@ -57,7 +57,7 @@ cluster:
 
   # The length of each segment's history of counts, in ticks (see "tick"). Each takes 8 bytes
   # of memory per segment and shard, or 24 and more if segments are often created and removed.
-  # 400 to 10000.
+  # 400 to 10000. A lower value that would drop points is taken only from "headcount set --yes".
   history_points: 400
 
   # The number of nodes that hold each shard and vote on its writes. 3 tolerates one
@@ -240,7 +240,8 @@ tick:
   # Give five cron fields (minute, hour, day of month, month, day of week), or
   # @hourly, @daily, @weekly or @monthly, or an interval such as "@every 30s", which ticks
   # at every multiple of 30s since 1970. Quote the value, because * and @ are special
-  # characters in YAML.
+  # characters in YAML. A new schedule begins when it is set. One that would push old points
+  # out of the history is taken only from "headcount set --yes".
   schedule: "0 0 * * *"
 
   # The time zone of the schedule, as an IANA name such as Europe/Berlin. When the clocks go

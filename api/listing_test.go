@@ -23,6 +23,9 @@ func (t *town) ListSegments(_ context.Context, r node.Read, q listing.Query) (li
 		page.ExpiringBy = t.now.Unix() + listing.ExpiringWithin
 		for _, tick := range t.mu.ticks {
 			page.Ticks = append(page.Ticks, tick.at)
+			if tick.countedAt != 0 {
+				page.LateTicks = append(page.LateTicks, tick.at)
+			}
 		}
 	}
 	selection, left := listing.NewSelection(q), t.countsAt(page.ExpiringBy)
@@ -50,10 +53,11 @@ func TestTheListOfSegments(t *testing.T) {
 		return newTown().members(month, map[string]string{"ads-Sports": "u1 u2", `<b>"é"`: "u1"}).
 			members(60, map[string]string{"ads-Sports": "u3", "sport": "u1 u2"})
 	}
-	young, old, torn := newTown(), newTown(), newTown()
+	young, old, torn, late := newTown(), newTown(), newTown(), newTown()
+	late.mu.ticks = []townTick{{at: 100}, {at: 200, countedAt: 290}}
 	old.mu.ticks = []townTick{{at: 100, counts: map[string]int64{"sport": 1}}, {at: 200, counts: map[string]int64{"sport": 7, "ads-Sports": 1}}}
 	torn.nodesErr = &node.Behind{Reason: `node "n2" is down`}
-	const header = "\uFEFFtitle,usersCount,change,expiring\r\n"
+	const header = "\uFEFFtitle,usersCount,change,expiring,note\r\n"
 	for _, c := range []struct {
 		town               *town
 		token, query, want string
@@ -70,11 +74,14 @@ func TestTheListOfSegments(t *testing.T) {
 			`{"title":"<b>\"é\"","usersCount":1,"trend":[],"expiring":0}]}`},
 		{torn, "read", "limit=1", `{"total":3,"matches":3,"sort":"users","order":"desc","figuresMissing":"node \"n2\" is down","segments":[{"title":"ads-Sports","usersCount":3}]}`},
 
-		{old, "read", "format=csv", header + "\"ads-Sports\",3,2,1\r\n\"sport\",2,-5,2\r\n\"'<b>\"\"é\"\"\",1,1,0\r\n"},
-		{old, "read", "format=csv&offset=1&limit=1&figures=false", header + "\"sport\",2,,\r\n"},
-		{young, "ads", "format=csv", header + "\"ads-Sports\",3,,1\r\n"},
-		{torn, "ads", "format=csv", header + "\"ads-Sports\",3,,\r\n"},
+		{old, "read", "format=csv", header + "\"ads-Sports\",3,2,1,\r\n\"sport\",2,-5,2,\r\n\"'<b>\"\"é\"\"\",1,1,0,\r\n"},
+		{old, "read", "format=csv&offset=1&limit=1&figures=false", header + "\"sport\",2,,,\r\n"},
+		{young, "ads", "format=csv", header + "\"ads-Sports\",3,,1,\r\n"},
+		{torn, "ads", "format=csv", header + "\"ads-Sports\",3,,,\r\n"},
 		{old, "read", "format=csv&search=nothing", header},
+
+		{late, "ads", "format=csv", header + "\"ads-Sports\",3,3,1,change since a late tick\r\n"},
+		{late, "read", "search=nothing", `{"total":3,"matches":0,"sort":"users","order":"desc","ticks":[100,200],"lateTicks":[200],"expiringBy":1760604800,"segments":[]}`},
 	} {
 		s := serve(t, c.town, Options{})
 		if got := s.do(t, "GET", "/segments?"+c.query, "", s.withTokens()[c.token]); got.status != 200 || got.body != c.want {

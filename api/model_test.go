@@ -431,7 +431,7 @@ func (t *town) Leave(id string) error {
 
 func (t *town) Split(int) error { return t.nodesErr }
 
-func (t *town) Set(_, _ string) error { return t.nodesErr }
+func (t *town) Set(_, _ string, _ bool) error { return t.nodesErr }
 
 func (t *town) Backup(node.Read) (io.ReadCloser, error) {
 	return io.NopCloser(strings.NewReader(fmt.Sprint(t.snapshot()))), t.readErr

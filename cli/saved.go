@@ -109,7 +109,7 @@ func showHistory(h client.SavedHistory) string {
 		rows = append(rows, showTime(at)+"\t-\tnot counted")
 	}
 	for _, p := range h.Points {
-		var notes []string
+		notes := notesOf(p.Point)
 		if p.Changed {
 			notes = append(notes, "the expression has changed")
 		}

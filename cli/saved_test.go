@@ -58,6 +58,20 @@ func TestAGapIsShownInItsPlace(t *testing.T) {
 	}
 }
 
+func TestALatePointShowsAsLate(t *testing.T) {
+	late := client.Point{At: 60, UsersCount: 7, CountedAt: 300}
+	const want = `TICK                  USERS  NOTE
+1970-01-01T00:01:00Z  7      late: counted at 1970-01-01T00:05:00Z`
+	for _, got := range []string{
+		showTicks(client.Points{Points: []client.Point{late}}),
+		showHistory(client.SavedHistory{Points: []client.SavedPoint{{Point: late}}}),
+	} {
+		if got != want {
+			t.Error(got)
+		}
+	}
+}
+
 func TestDemoSuggestsWhatWorksAndCanBeRepeated(t *testing.T) {
 	serveWith(t, "id,segment\nann,sports\n")
 	node := os.Getenv(urlVariable)

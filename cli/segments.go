@@ -3,6 +3,8 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -77,6 +79,9 @@ func segmentsCommand() *cobra.Command {
 			if page.FiguresMissing != "" {
 				warn(r.Command, "CHANGE and EXPIRING are not available: "+page.FiguresMissing)
 			}
+			if n := len(page.Ticks); n > 0 && slices.Contains(page.LateTicks, page.Ticks[n-1]) {
+				warn(r.Command, "CHANGE refers to the tick of "+showTime(page.Ticks[n-1])+", which was counted late")
+			}
 			if next := q.Offset + len(page.Segments); next < page.Matches {
 				r.PrintErrf("%s: %d more follow: give --offset %d, or a greater --limit\n", r.CommandPath(), page.Matches-next, next)
 			}
@@ -112,8 +117,32 @@ func historyCommand() *cobra.Command {
 	return withPeriod(read("history SEGMENT", "print a segment's past counts, one for each tick (daily by default)",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
 			history, err := r.headcount.History(ctx, args[0], r.options...)
-			return showPoints("TICK", history), err
+			return showTicks(history), err
 		}))
+}
+
+func showTicks(history client.Points) string {
+	rows := []string{"TICK\tUSERS"}
+	hasNotes := slices.ContainsFunc(history.Points, func(p client.Point) bool { return notesOf(p) != nil })
+	if hasNotes {
+		rows[0] += "\tNOTE"
+	}
+	for _, p := range history.Points {
+		row := fmt.Sprintf("%s\t%d", showTime(p.At), p.UsersCount)
+		if hasNotes {
+			row += "\t" + strings.Join(notesOf(p), "; ")
+		}
+		rows = append(rows, row)
+	}
+	return aligned(rows)
+}
+
+// notesOf returns what a reader of any history must know of a point.
+func notesOf(p client.Point) []string {
+	if p.CountedAt == 0 {
+		return nil
+	}
+	return []string{"late: counted at " + showTime(p.CountedAt)}
 }
 
 // withPeriod defines the flags of a history.
@@ -132,15 +161,15 @@ func forecastCommand() *cobra.Command {
 				return nil, err
 			}
 			forecast, err := r.headcount.Forecast(ctx, args[0], append(r.options, client.Step(length))...)
-			return showPoints("AT", forecast), err
+			return showForecast(forecast), err
 		})
 	r.instantOption("until", "end at this `instant`", ahead, client.Until)
 	r.Flags().StringVar(&step, "step", "1d", "`length` of time between two rows; at most 1,000 rows are allowed")
 	return r.Command
 }
 
-func showPoints(column string, p client.Points) string {
-	rows := []string{column + "\tUSERS"}
+func showForecast(p client.Points) string {
+	rows := []string{"AT\tUSERS"}
 	for _, point := range p.Points {
 		rows = append(rows, fmt.Sprintf("%s\t%d", showTime(point.At), point.UsersCount))
 	}

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,10 +13,11 @@ import (
 	"headcount/client"
 	"headcount/cluster"
 	"headcount/internal/config"
+	"headcount/internal/errcode"
 )
 
 func setCommand() (c *cobra.Command) {
-	var asJSON bool
+	var asJSON, yes bool
 	c = ask("set [KEY] [VALUE]", "change a cluster-wide (replicated) setting without a restart, or print all such settings", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
 			switch len(args) {
@@ -25,7 +27,7 @@ func setCommand() (c *cobra.Command) {
 				if args[0] == cluster.ProtectedKey {
 					return "set", setProtected(c, headcount, args[1])
 				}
-				return "set", headcount.Set(ctx, args[0], args[1])
+				return "set", setOrAsk(c, headcount, args[0], args[1], yes)
 			}
 			status, err := headcount.Cluster(ctx)
 			if asJSON {
@@ -39,7 +41,22 @@ func setCommand() (c *cobra.Command) {
 			return aligned(rows), err
 		})
 	c.Flags().BoolVar(&asJSON, "json", false, "print the settings as a JSON object")
+	c.Flags().BoolVar(&yes, "yes", false, "accept that a lower cluster.history_points or a finer tick.schedule drops points of the history")
 	return c
+}
+
+// setOrAsk changes a setting. A change that drops points of the history needs a yes, from the flag or from a terminal.
+func setOrAsk(c *cobra.Command, headcount *client.Client, key, value string, yes bool) error {
+	err := headcount.Set(c.Context(), key, value)
+	loss, ok := errors.AsType[*client.Problem](err)
+	if !ok || loss.Code != errcode.DropsHistory || !yes && !isTerminal(c.InOrStdin()) {
+		return err
+	}
+	warn(c, loss.Detail)
+	if !yes && !confirmed(c, "Drop these points?") {
+		return errors.New("nothing was changed")
+	}
+	return headcount.SetDroppingHistory(c.Context(), key, value)
 }
 
 // setProtected changes write.protected_segments, and warns of what a typing error would do.

@@ -202,9 +202,15 @@ func (c *Client) Undrain(ctx context.Context, id string) error {
 	return c.change(ctx, fmt.Sprintf("undrain node %q", id), "/cluster/undrain", map[string]string{"id": id})
 }
 
-// Set changes a replicated setting. Key and value are as in cluster.yml.
+// Set changes a replicated setting. Key and value are as in cluster.yml. A change that would cost points of the history
+// fails with a [*Problem] whose code is drops-history: see [Client.SetDroppingHistory].
 func (c *Client) Set(ctx context.Context, key, value string) error {
 	return c.change(ctx, "set "+key, "/cluster/settings", map[string]string{"key": key, "value": value})
+}
+
+// SetDroppingHistory is [Client.Set] for a caller who accepts that a shorter history or a finer schedule drops points.
+func (c *Client) SetDroppingHistory(ctx context.Context, key, value string) error {
+	return c.change(ctx, "set "+key, "/cluster/settings", map[string]any{"key": key, "value": value, "dropHistory": true})
 }
 
 // Split splits shards until the cluster has the given number. It returns as soon as the cluster has begun. Repeating the call

@@ -23,9 +23,10 @@ type SegmentPage struct {
 	Matches  int             `json:"matches"` // the number of those segments that match the search
 	Segments []ListedSegment `json:"segments"`
 
-	Ticks          []UnixSeconds `json:"ticks"`          // the times of the points in each Trend, oldest first
-	ExpiringBy     UnixSeconds   `json:"expiringBy"`     // a week from now
-	FiguresMissing string        `json:"figuresMissing"` // why there are only counts; the largest then come first unless Sort needs no figures
+	Ticks          []UnixSeconds `json:"ticks"`               // the times of the points in each Trend, oldest first
+	LateTicks      []UnixSeconds `json:"lateTicks,omitempty"` // those of Ticks that were counted late: see [Point]
+	ExpiringBy     UnixSeconds   `json:"expiringBy"`          // a week from now
+	FiguresMissing string        `json:"figuresMissing"`      // why there are only counts; the largest then come first unless Sort needs no figures
 }
 
 // ListedSegment is a segment with its figures. A figure that is not known is nil.

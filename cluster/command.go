@@ -12,7 +12,7 @@ import (
 // commandVersion is raised when a command changes meaning.
 const commandVersion = 1
 
-// Command is one entry of the cluster group's log: exactly one field is set. The
+// Command is one entry of the cluster group's log: exactly one change is set. The
 // log sees few commands, so they are JSON, for whoever has to read one.
 type Command struct {
 	Version     int       `json:"version"`
@@ -23,6 +23,10 @@ type Command struct {
 	MarkLeaving string    `json:"markLeaving,omitempty"`
 	RemoveNode  string    `json:"removeNode,omitempty"`
 	Settings    *Settings `json:"settings,omitempty"` // of cluster.yml
+
+	// These two only go with Settings.
+	SettingsAt   int64 `json:"settingsAt,omitempty"`   // see [State.TicksSince]
+	KeepsHistory bool  `json:"keepsHistory,omitempty"` // the keys that shape the history are noted, and not applied
 
 	BeginReplacement *Replacement    `json:"beginReplacement,omitempty"` // its number is the next revision, or it is refused
 	EndReplacement   uint64          `json:"endReplacement,omitempty"`   // by number: all shards have it
@@ -122,7 +126,7 @@ func (s *State) apply(c Command) (*State, error) {
 	case c.RemoveNode != "":
 		err = n.removeNode(c.RemoveNode)
 	case c.Settings != nil:
-		n.takeFile(*c.Settings)
+		n.takeFile(*c.Settings, c.KeepsHistory)
 	case c.Set != nil:
 		err = n.set(*c.Set)
 	case c.BeginReplacement != nil:
@@ -185,6 +189,7 @@ func (s *State) apply(c Command) (*State, error) {
 	}
 	n.Copy.followIncomplete(s, c)
 	n.followReplicas(s, c)
+	n.followTicks(s, c)
 	n.Revision++
 	return n, nil
 }

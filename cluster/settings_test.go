@@ -113,7 +113,7 @@ func TestTheLatestChangeOfAKeyWins(t *testing.T) {
 		segments, history uint64
 	}{
 		{Command{Settings: &Settings{SegmentsMax: 1, HistoryPoints: 1}}, 1, 1},
-		{Command{Set: &Setting{"cluster.segments_max", Settings{SegmentsMax: 2}}}, 2, 1},
+		{Command{Set: &Setting{Key: "cluster.segments_max", In: Settings{SegmentsMax: 2}}}, 2, 1},
 		{Command{Settings: &Settings{SegmentsMax: 1, HistoryPoints: 3}}, 2, 3},
 		{Command{Settings: &Settings{SegmentsMax: 4, HistoryPoints: 3}}, 4, 3},
 	} {
@@ -141,5 +141,27 @@ func TestSettingsThatAreNotInUse(t *testing.T) {
 	stated := Command{Set: &Setting{Key: "cluster.purge_within"}} // as in the logs of earlier releases
 	if err := apply(m, stated); err != nil || m.State().Settings != (Settings{PurgeWithinSeconds: PurgeWithinDefault}) {
 		t.Errorf("once it is stated: %+v, %v", m.State().Settings, err)
+	}
+}
+
+func TestAScheduleBeginsWhenItIsChanged(t *testing.T) {
+	m := born(t, "n1")
+	for i, step := range []struct {
+		command  Command
+		schedule string
+		since    int64
+	}{
+		{Command{Settings: &Settings{TickSchedule: "a"}, SettingsAt: 10}, "a", 10},
+		{Command{Set: &Setting{Key: ScheduleKey, In: Settings{TickSchedule: "b"}, At: 20}}, "b", 20},
+		{Command{Set: &Setting{Key: ScheduleKey, In: Settings{TickSchedule: "b"}, At: 30}}, "b", 20},
+		{Command{Set: &Setting{Key: TimeZoneKey, In: Settings{TickTimeZone: "z"}, At: 40}}, "b", 40},
+		{Command{Settings: &Settings{TickSchedule: "c"}, SettingsAt: 50, KeepsHistory: true}, "b", 40},
+		{Command{Settings: &Settings{TickSchedule: "c", SegmentsMax: 5}}, "b", 40},
+		{Command{Settings: &Settings{TickSchedule: "d"}, SettingsAt: 60}, "d", 60},
+	} {
+		err := apply(m, step.command)
+		if s := m.State(); err != nil || s.Settings.TickSchedule != step.schedule || s.TicksSince != step.since {
+			t.Fatalf("step %d: %q since %d, %v", i, s.Settings.TickSchedule, s.TicksSince, err)
+		}
 	}
 }

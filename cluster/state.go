@@ -22,6 +22,9 @@ type State struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// FromFile is what cluster.yml said last, once Settings may differ from that.
 	FromFile *Settings `json:"fromFile,omitempty"`
+	// TicksSince is when the schedule or its time zone was last changed, in Unix seconds. No tick is due until then. It is
+	// 0 if they are the first ones, or were set before protocol version 21.
+	TicksSince int64 `json:"ticksSince,omitempty"`
 
 	// Shards is the placement. It is nil unless [State.IsPlaced], so read it by [State.Shard].
 	Shards []Shard `json:"shards,omitempty"`

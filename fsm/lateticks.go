@@ -6,8 +6,8 @@ import (
 )
 
 // A tick that is owed after downtime, or after the clocks were corrected, keeps counts of a later
-// moment than its scheduled instant: who had left by then is missing. Before its first late tick, a
-// leader marks them in the log.
+// moment than its scheduled instant: who had left by then is missing. Before a late tick, a
+// leader marks it in the log.
 //
 // A mark is a batch without records, from an origin of its own. So every version of this program
 // applies it in the same way, and finds it in snapshots and digests.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"headcount/cluster"
 	"headcount/internal/wait"
 	"headcount/node/internal/clock"
 	"headcount/node/internal/replica"
@@ -47,24 +46,6 @@ func (n *Node) logTime() (latest time.Duration) {
 
 // Now returns the cluster's time. Until that is known, it returns this machine's time: see [Node.CheckTime].
 func (n *Node) Now() time.Time { return n.clock.Time() }
-
-// followSchedule has ticks follow the schedule in these settings.
-func (n *Node) followSchedule(s cluster.Settings) {
-	schedule, err := n.options.Schedule(s.TickSchedule, s.TickTimeZone)
-	if err != nil {
-		// It was checked by the node that replicated it: a difference of versions.
-		n.logger.Error("tick.schedule cannot be parsed, so this node starts no ticks", "schedule", s.TickSchedule, "err", err)
-		return
-	}
-	n.schedule.Store(&schedule)
-}
-
-func (n *Node) currentSchedule() Schedule {
-	if s := n.schedule.Load(); s != nil {
-		return *s
-	}
-	return nil
-}
 
 // BucketSeconds returns the width of the cluster's buckets, 0 until the cluster is created.
 func (n *Node) BucketSeconds() int64 {

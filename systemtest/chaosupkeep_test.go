@@ -148,7 +148,7 @@ func (c *chaos) mostHeld() (bytes int64) {
 	return bytes
 }
 
-// upkeep counts what has happened beside the faults. Ticks that fall into a fault are made up for afterwards.
+// upkeep counts what has happened beside the faults. The ticks include those that a fault has skipped.
 func (c *chaos) upkeep() map[string]int {
 	counts := map[string]int{"backups": c.backups, "times that memory was full": c.made["full memory"], "purges": 0, "ticks": 0}
 	for _, n := range c.Nodes {

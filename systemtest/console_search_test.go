@@ -52,7 +52,7 @@ func TestConsoleSearchesByWords(t *testing.T) {
 	b.Press("#search", "red shoes")
 	b.Shows("tbody a", "running shoes, red")
 	file := b.Download("segments.csv", func() { b.TabTo("#download", "\r") })
-	if rows := readCSV(t, file); !bytes.HasPrefix(file, []byte("\ufefftitle,")) || !reflect.DeepEqual(rows, [][]string{{"running shoes, red", "2", "", "0"}}) {
+	if rows := readCSV(t, file); !bytes.HasPrefix(file, []byte("\ufefftitle,")) || !reflect.DeepEqual(rows, [][]string{{"running shoes, red", "2", "", "0", ""}}) {
 		t.Errorf("the CSV is %q, want the one match", file)
 	}
 

@@ -55,7 +55,7 @@ func TestConsoleList(t *testing.T) {
 	b.TabTo("#search", "1+")
 	b.Sees("2 of 120 segments")
 	rows := readCSV(t, b.Download("segments.csv", func() { b.TabTo("#download", "\r") }))
-	if want := [][]string{{"'=1+1", "2", "0", "2"}, {"'" + markup, "1200", "0", "300"}}; !reflect.DeepEqual(rows, want) {
+	if want := [][]string{{"'=1+1", "2", "0", "2", ""}, {"'" + markup, "1200", "0", "300", ""}}; !reflect.DeepEqual(rows, want) {
 		t.Errorf("the CSV has %q, want %q", rows, want)
 	}
 	b.TabTo("#search", "nothing")

@@ -157,7 +157,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 			}
 		}
 	}
-	run("segments|--format|csv|--counts|--limit|1", 0, "\ufeff.*\n\"sports\",3,,\r\n")
+	run("segments|--format|csv|--counts|--limit|1", 0, "\ufeff.*\n\"sports\",3,,,\r\n")
 	run("members|--saved|fans|--allow-empty-exclusions|--allow-incomplete|--format|csv", 0, `id\n007\nann\n`)
 	run("members|sports AND NOT typo|--allow-empty-exclusions|--allow-incomplete|--format|spreadsheet", 0, "\ufeff'id\n\"'007\"\n.*warning: the segment \"typo\" has no members\n")
 	run("saved|of|ann|--allow-empty-exclusions", 0, `fans\n`)

@@ -224,7 +224,7 @@ func (s *savedTrial) killCounter() {
 	s.c.WaitReady(n)
 }
 
-// killAll keeps the cluster down from before one tick until the next, so the first must become a gap.
+// killAll keeps the cluster down from before one tick until the next, so the first must be left out.
 func (s *savedTrial) killAll() {
 	s.c.Kill(s.c.Nodes...)
 	missed := s.audiences["sports"].points[0].At
@@ -234,8 +234,9 @@ func (s *savedTrial) killAll() {
 	time.Sleep(time.Until((missed + savedTickSeconds).Time()))
 	s.c.StartAll()
 	s.c.WaitReady(s.c.Nodes...)
-	if h := s.historyUpTo(s.anyNode(), "sports", missed); !slices.Contains(h.Gaps, missed) {
-		s.Fatalf("the cluster was down at %d, but that is no gap: %+v", missed, h)
+	h := s.historyUpTo(s.anyNode(), "sports", missed)
+	if slices.Contains(h.Gaps, missed) || slices.ContainsFunc(h.Points, func(p client.SavedPoint) bool { return p.At == missed }) {
+		s.Fatalf("the cluster was down at %d and at the next tick, but has made up for both: %+v", missed, h)
 	}
 }
 

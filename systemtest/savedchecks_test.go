@@ -164,7 +164,7 @@ func (s *savedTrial) compareHistory(c *client.Client, node, name string, quiet c
 	s.same(changes, a.changes, node, name, "new marks of a change", h)
 	slices.Sort(ticks)
 	for i, at := range ticks {
-		s.same(at, h.Points[0].At+client.UnixSeconds(i*savedTickSeconds), node, name, "each tick is a point or a gap", h)
+		s.same(at%savedTickSeconds == 0 && (i == 0 || at > ticks[i-1]), true, node, name, "a tick is on the schedule, and is either a point or a gap", h)
 	}
 	a.points, a.changes = h.Points, 0
 }

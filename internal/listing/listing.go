@@ -37,8 +37,9 @@ type Page struct {
 	Missing        string // why the rows have less detail than was asked for
 	Rows           []Row
 
-	// In Unix seconds. A page of Counts has neither.
+	// In Unix seconds. A page of Counts has none of them.
 	Ticks      []int64 // the ticks that the figures refer to, oldest first; none before the first tick
+	LateTicks  []int64 // those of Ticks that were counted late
 	ExpiringBy int64
 }
 
@@ -49,4 +50,9 @@ type Row struct {
 	Change     int64   // since the last of the page's ticks; 0 without any
 	Expiring   int64   // how many of UsersCount end by the page's ExpiringBy
 	Trend      []int64 // the counts at the page's ticks
+}
+
+// ChangeIsSinceLateTick reports whether the rows' changes refer to a tick that was counted late.
+func (p Page) ChangeIsSinceLateTick() bool {
+	return len(p.LateTicks) > 0 && p.LateTicks[len(p.LateTicks)-1] == p.Ticks[len(p.Ticks)-1]
 }

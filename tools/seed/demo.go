@@ -92,7 +92,7 @@ Things to try:
     %[1]s/console
   See the visitors leave, from a minute from now and for half an hour.
     %[1]s/console#segments/%[4]s
-  Trends get a point at each tick, which is daily by default. On a cluster for trials, make ticks frequent.
+  Trends get a point at each tick, which is daily by default. On a cluster for trials, make ticks frequent. The history then covers only hours.
     curl %[5]s/cluster/settings -d '{"key":"tick.schedule","value":"@every 30s"}'
   Count the runners who look for shoes and may be contacted.
     curl -G %[5]s/audience/count --data-urlencode 'q=%[2]s'

@@ -1,7 +1,7 @@
 import { counted, h, instant, show } from "./dom.js";
 
 /** @typedef {{at: number, usersCount: number, countedAt?: number}} Point */
-/** @typedef {{at: number, usersCount: number | null, changed?: boolean}} Plotted A null breaks the line, and a change is marked. */
+/** @typedef {{at: number, usersCount: number | null, changed?: boolean, countedAt?: number}} Plotted A null breaks the line, and a change is marked. */
 
 const height = 260;
 const margin = 44; // on both sides, for half of a time label
@@ -88,7 +88,7 @@ export function newChart(name, forecast) {
         plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
       }],
       setCursor: [({ cursor: { idx }, data: [times, counts] }) => {
-        show(reading, idx == null ? [] : [h("strong", {}, counts[idx] == null ? "Not counted" : counted(counts[idx], "user")), " on " + instant(times[idx]), drawn[idx]?.changed ? ", definition changed" : ""]);
+        show(reading, idx == null ? [] : [h("strong", {}, counts[idx] == null ? "Not counted" : counted(counts[idx], "user")), " on " + instant(times[idx]), drawn[idx]?.countedAt ? ", recorded late" : "", drawn[idx]?.changed ? ", definition changed" : ""]);
       }],
     },
   }, [[], []], canvas);

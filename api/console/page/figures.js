@@ -31,8 +31,9 @@ const trendSpanMin = 0.05;
 /**
  * @param {(number | null)[]} values two or more, oldest first. A null is a gap, and not all are null.
  * @param {boolean[]} [marked] by value
+ * @param {number} [late] how many of the values were recorded late
  */
-export function trendLine(values, marked = []) {
+export function trendLine(values, marked = [], late = 0) {
   const [width, height, margin] = [120, 24, 3];
   const known = values.filter((value) => value !== null);
   const [least, most, last] = [Math.min(...known), Math.max(...known), known[known.length - 1]];
@@ -43,7 +44,7 @@ export function trendLine(values, marked = []) {
   const runs = [[]];
   values.forEach((value, i) => (value === null ? runs.push([]) : runs[runs.length - 1].push(`${x(i)},${y(value)}`)));
   return svg("svg", { class: "trend", viewBox: `0 0 ${width} ${height}`, role: "img" },
-    svg("title", {}, `From ${known[0].toLocaleString()} to ${last.toLocaleString()}`),
+    svg("title", {}, `From ${known[0].toLocaleString()} to ${last.toLocaleString()}${late ? `, ${late} recorded late` : ""}`),
     marked.flatMap((is, i) => (is ? [svg("line", { x1: x(i), x2: x(i), y2: height })] : [])),
     // A line from a point to itself is drawn as a dot.
     runs.filter((run) => run.length).map((run) => svg("polyline", { points: (run.length > 1 ? run : [run, run]).join(" ") })),

@@ -67,7 +67,7 @@ export function savedListView(state, changed) {
     const ticks = trends.get(name)?.ticks;
     if (!ticks) return h("span", { class: "faint" }, trends.has(name) ? "not available" : "…");
     if (ticks.length < 2 || ticks.every((t) => t.usersCount === null)) return h("span", { class: "faint" }, "–");
-    return trendLine(ticks.map((t) => t.usersCount), ticks.map((t) => !!t.changed));
+    return trendLine(ticks.map((t) => t.usersCount), ticks.map((t) => !!t.changed), ticks.filter((t) => t.countedAt).length);
   }
 
   /** @param {Row} audience */

@@ -7,7 +7,7 @@ import { isName } from "./names.js";
 /** @typedef {{name: string, q: string, description?: string, updatedAt: number}} Definition */
 /** @typedef {Definition & {tag: string}} Version A definition with its entity tag. */
 /** @typedef {{usersCount: number, asOf: number, emptySegments?: string[], warning?: string}} Count */
-/** @typedef {import("./chart.js").Plotted & {countedAt?: number, emptySegments?: string[]}} Tick */
+/** @typedef {import("./chart.js").Plotted & {emptySegments?: string[]}} Tick */
 
 const oldSeconds = 300; // a count is normally renewed within a minute
 

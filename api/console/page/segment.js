@@ -64,7 +64,7 @@ export function segmentView(title, state, changed) {
       const expiring = now.usersCount - inAWeek.usersCount;
       show(figures,
         figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all members have expired or were removed"),
-        figure(changeSince(ticks.map((p) => p.at)), last ? signed(now.usersCount - last.usersCount) : "–", last ? `${counted(last.usersCount, "user")} at that time` : "no earlier count yet"),
+        figure(changeSince(ticks.map((p) => p.at)), last ? signed(now.usersCount - last.usersCount) : "–", last ? `${counted(last.usersCount, "user")} at that time${last.countedAt ? ", recorded late" : ""}` : "no earlier count yet"),
         figure("Expire within a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
 
       // Of the ticks before the segment had users, only the last is of interest.

@@ -17,6 +17,7 @@ import { allMatches, candidatesMax, matchesAsCSV, searchFor } from "./search.js"
  * @property {string} order
  * @property {Row[]} segments
  * @property {number[]} [ticks]
+ * @property {number[]} [lateTicks]
  * @property {string} [figuresMissing]
  * @property {number} [requests] how many the page took, if it is the result of a search by words
  */
@@ -167,11 +168,12 @@ export function segmentsView(state, changed) {
 }
 
 /** @param {Page} page */
-function aboutFigures({ ticks, figuresMissing }) {
+function aboutFigures({ ticks, lateTicks = [], figuresMissing }) {
   if (figuresMissing) return h("span", { class: "warn", title: figuresMissing }, "Trends, changes and expiries are not available at the moment. The numbers of users are up to date.");
   const expiry = "A user leaves a segment when the membership expires, unless it is renewed before then.";
   if (!ticks?.length) return `Trends appear once Headcount has recorded the counts for the first time, normally within a day. ${expiry}`;
-  return `Headcount records all counts regularly, most recently on ${instant(ticks.at(-1))}. The trends go back at most to ${instant(ticks[0])}. ${expiry}`;
+  const late = lateTicks.length ? `The counts of ${lateTicks.map((at) => instant(at)).join("; ")} were recorded late. ` : "";
+  return `Headcount records all counts regularly, most recently on ${instant(ticks.at(-1))}. The trends go back at most to ${instant(ticks[0])}. ${late}${expiry}`;
 }
 
 /** @param {number[]} counts The zeros before a segment's first users are dropped, because the jump would flatten the rest. */

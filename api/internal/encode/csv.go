@@ -8,11 +8,14 @@ import (
 )
 
 // csvHeader begins with a byte order mark, without which Excel does not read UTF-8.
-const csvHeader = "\uFEFFtitle,usersCount,change,expiring\r\n"
+const csvHeader = "\uFEFFtitle,usersCount,change,expiring,note\r\n"
 
 // CSV returns a page as a file for spreadsheets (RFC 4180). A figure that is not known is an empty cell.
 func CSV(page listing.Page) []byte {
-	file := []byte(csvHeader)
+	file, end := []byte(csvHeader), ",\r\n"
+	if page.ChangeIsSinceLateTick() {
+		end = ",change since a late tick\r\n"
+	}
 	for _, row := range page.Rows {
 		file = append(Number(csvsafe.AppendCell(file, row.Title), ",", row.UsersCount), ',')
 		if len(page.Ticks) > 0 {
@@ -21,7 +24,7 @@ func CSV(page listing.Page) []byte {
 		if file = append(file, ','); page.Detail != listing.Counts {
 			file = strconv.AppendInt(file, row.Expiring, 10)
 		}
-		file = append(file, "\r\n"...)
+		file = append(file, end...)
 	}
 	return file
 }

@@ -61,6 +61,9 @@ func Page(dst []byte, page listing.Page, prefix string) []byte {
 	}
 	if page.Detail != listing.Counts {
 		dst = array(append(dst, `,"ticks":`...), page.Ticks, appendInt)
+		if len(page.LateTicks) > 0 {
+			dst = array(append(dst, `,"lateTicks":`...), page.LateTicks, appendInt)
+		}
 		dst = Number(dst, `,"expiringBy":`, page.ExpiringBy)
 	}
 	dst = array(append(dst, `,"segments":`...), page.Rows, func(dst []byte, row listing.Row) []byte {

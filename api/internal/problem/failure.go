@@ -42,7 +42,7 @@ func Of(err error) (Failure, bool) {
 	case errors.As(err, &invalid):
 		return Failure{Kind: BadRequest, Reason: invalid.Reason}, true
 	case errors.As(err, &refused):
-		return Failure{Kind: Refused, Reason: refused.Reason}, true
+		return Failure{Kind: Refused, Code: refused.Code, Reason: refused.Reason}, true
 	case errors.As(err, &notFound):
 		return Failure{Kind: NotFound, Code: notFound.Code, Reason: notFound.Reason}, true
 	case errors.As(err, &busy):

@@ -45,12 +45,17 @@ type Invalid struct{ Reason string }
 func (e *Invalid) Error() string { return e.Reason }
 
 // Refused is the failure of a request that the cluster's present state does not allow. Nothing changed.
-type Refused struct{ Reason string }
+type Refused struct {
+	Reason string
+	Code   errcode.Code // "" unless programs need more than the type
+}
 
 func (e *Refused) Error() string { return e.Reason }
 
 // Refusedf returns a *Refused with a formatted reason.
-func Refusedf(format string, args ...any) error { return &Refused{fmt.Sprintf(format, args...)} }
+func Refusedf(format string, args ...any) error {
+	return &Refused{Reason: fmt.Sprintf(format, args...)}
+}
 
 // NotFound is the failure of a request about something that does not exist.
 type NotFound struct {

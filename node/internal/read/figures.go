@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"headcount/cluster"
+	"headcount/fsm"
 	"headcount/internal/listing"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -80,6 +81,27 @@ func (rd *Reader) newFiguresReader(ctx context.Context, least floor) (*figuresRe
 		return common, err
 	})
 	return &figuresReader{rd, least, rd.Clock.Now(), lastOf(ticks, listing.TrendTicks)}, err
+}
+
+// lateTicks returns those of the reader's ticks that any shard has counted late.
+func (f *figuresReader) lateTicks(ctx context.Context) ([]int64, error) {
+	if len(f.ticks) == 0 {
+		return nil, nil
+	}
+	return outOfFlux(ctx, f.reader, func() (late []int64, err error) {
+		isLate := map[int64]bool{}
+		err = historyQuery.askAll(ctx, f.reader.core(), f.least, period{From: f.ticks[0], To: f.ticks[len(f.ticks)-1]}, func(counts []fsm.HistoryCount) {
+			for _, c := range counts {
+				isLate[c.At] = isLate[c.At] || c.CountedAt != 0
+			}
+		})
+		for _, at := range f.ticks {
+			if isLate[at] {
+				late = append(late, at)
+			}
+		}
+		return late, err
+	})
 }
 
 func lastOf(ticks []int64, count int) []int64 { return ticks[max(0, len(ticks)-count):] }

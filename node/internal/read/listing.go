@@ -94,6 +94,9 @@ func (rd *Reader) figuresPage(ctx context.Context, least floor, all []SegmentCou
 		err = reader.fill(ctx, page.Rows, needTrends)
 		page.Rows = listing.Sorted(q, page.Rows) // by the numbers that they have now
 	}
+	if err == nil {
+		page.LateTicks, err = reader.lateTicks(ctx)
+	}
 	page.Detail, page.Ticks, page.ExpiringBy = q.Detail, reader.ticks, reader.expiringBy()
 	return page, err
 }

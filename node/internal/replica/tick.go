@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sort"
 	"time"
 
 	"headcount/fsm"
@@ -19,60 +20,46 @@ type Schedule interface {
 // tickEvery is how often a leader looks whether a tick is due.
 const tickEvery = 200 * time.Millisecond
 
-// tick proposes the ticks that are due, each for its scheduled instant, until ctx ends. After
-// downtime the missed ones come first, in order. While the time is in doubt none is due.
+// tick proposes the ticks that are due, each for its scheduled instant, until ctx ends. While the time is in doubt none is due.
 func (r *Replica) tick(ctx context.Context) {
 	wait.Every(ctx, tickEvery, func() {
-		for ctx.Err() == nil {
-			now, certain := r.Clock.Certain()
-			if !certain {
-				return
-			}
-			due, ok := r.dueTick(now)
-			if !ok {
-				r.stampLog(ctx, now)
-				return
-			}
-			r.markLate(ctx, due, now)
-			if _, err := r.Group.Apply(ctx, fsm.AppendTick(nil, fsm.Tick{Now: now, Scheduled: due})); err != nil {
-				// It may yet be applied; proposed again it changes nothing.
-				r.logger.Warn("a scheduled tick could not be applied yet; trying again", "scheduled", time.Unix(due, 0), "err", err)
-				return
-			}
+		now, certain := r.Clock.Certain()
+		if !certain {
+			return
+		}
+		due, ok := dueTick(r.Schedule(), r.Machine.Stats().LastTick, now)
+		if !ok || !r.markIfLate(ctx, due, now) {
+			r.stampLog(ctx, now)
+			return
+		}
+		if _, err := r.Group.Apply(ctx, fsm.AppendTick(nil, fsm.Tick{Now: now, Scheduled: due})); err != nil {
+			// It may yet be applied; proposed again it changes nothing.
+			r.logger.Warn("a scheduled tick could not be applied yet; trying again", "scheduled", time.Unix(due, 0), "err", err)
 		}
 	})
 }
 
-// dueTick returns the earliest tick that is owed. All times are Unix seconds.
-func (r *Replica) dueTick(now int64) (due int64, ok bool) {
-	schedule := r.Schedule()
-	if schedule == nil {
+// dueTick returns the latest instant of a schedule in (last, now], all in Unix seconds. Earlier ticks that were missed are
+// left out: each would only repeat the present counts, and push a true point out of the history.
+func dueTick(schedule Schedule, last, now int64) (due int64, ok bool) {
+	next := func(t int64) int64 { return schedule.Next(time.Unix(t, 0)).Unix() }
+	if schedule == nil || next(last) > now {
 		return 0, false
 	}
-	next := func(t int64) int64 { return schedule.Next(time.Unix(t, 0)).Unix() }
-	stats := r.Machine.Stats()
-	due = next(stats.LastTick)
-	if due > now {
-		return due, false
-	}
-	// More missed ticks than the history keeps would only push each other out.
-	gap := next(next(now)) - next(now)
-	if oldest := now - gap*int64(max(stats.Settings.HistoryPoints, 1)); due < oldest {
-		due = next(oldest)
-	}
-	return due, due <= now
+	// The latest instant is the first time from which the next one lies ahead.
+	return last + int64(sort.Search(int(now-last), func(i int) bool { return next(last+int64(i)) > now })), true
 }
 
-// markLate marks a tick that is more than a bucket's width late, and those after it that are, unless
-// that was done just now. Without the mark, which a full outbox refuses, the tick takes place too.
-func (r *Replica) markLate(ctx context.Context, due, now int64) {
-	width := r.birth().BucketSeconds
-	if now-due <= width || now-r.Machine.TickCountedAt(due) <= width {
-		return
+// markIfLate marks a tick that is more than a bucket's width late, unless that was done just now. It reports whether the tick
+// may take place: without its mark, which a full outbox refuses, a late tick would pass for one in time.
+func (r *Replica) markIfLate(ctx context.Context, due, now int64) bool {
+	isTimely := func() bool { return now-max(due, r.Machine.TickCountedAt(due)) <= r.birth().BucketSeconds }
+	if !isTimely() && !r.Machine.OutboxIsFull() {
+		if _, err := r.Group.Apply(ctx, fsm.AppendLateTicks(nil, due, now)); err != nil {
+			r.logger.Warn("an overdue tick could not be recorded in the Raft log yet", "scheduled", time.Unix(due, 0), "err", err)
+		}
 	}
-	if _, err := r.Group.Apply(ctx, fsm.AppendLateTicks(nil, due, now)); err != nil {
-		r.logger.Warn("overdue ticks could not be recorded in the Raft log", "since", time.Unix(due, 0), "err", err)
-	}
+	return isTimely()
 }
 
 // stampLog keeps the time in the log fresh while nobody writes: if all nodes go down, it tells for

@@ -87,6 +87,7 @@ func newNode(t *testing.T) *testNode {
 	n, ln, fatal := &testNode{t: t, others: map[string]*otherNode{}}, listen(t), func(err error) { panic(err) }
 	o := Options{
 		Self: peers.Addresses{ID: "n1", Peer: ln.Addr().String()}, Fatal: fatal, Logger: quiet, Shards: n,
+		CheckHistoryKept: func(cluster.Settings) error { return nil },
 		Dir: dir, Document: document.NewKeeper(dir), Life: new(life.Cycle), Clock: clock.New("n1", time.Second, peers.ReportFreshFor, quiet),
 	}
 	o.Peers = peers.New(peers.Options{

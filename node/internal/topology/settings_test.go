@@ -2,10 +2,13 @@ package topology
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"headcount/cluster"
 	"headcount/internal/finding"
+	"headcount/node/internal/fault"
+	"headcount/node/internal/peers"
 )
 
 func TestWhichSettingsAreWanted(t *testing.T) {
@@ -68,5 +71,23 @@ func TestTheLeaderReplicatesOnlyWhatChangesInItsFile(t *testing.T) {
 	eventually(t, "the file is taken", func() bool { return n.Document.Applied().Settings.HistoryPoints == 3 })
 	if got := n.Document.Applied().Settings.SegmentsMax; got != 2 {
 		t.Errorf("what an operator has set became %d", got)
+	}
+}
+
+func TestAScheduleWaitsForNodesOfTheLastRelease(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	s := n.documentWith()
+	placeOn(s, "n1")
+	s.Version, s.Settings = peers.VersionMin, cluster.Settings{SegmentsMax: 1, TickSchedule: "@daily"}
+	n.lead(s)
+	err := n.Set(t.Context(), cluster.Setting{Key: cluster.ScheduleKey, In: cluster.Settings{TickSchedule: "@hourly"}})
+	if _, ok := errors.AsType[*fault.Refused](err); !ok {
+		t.Errorf("setting it gives %v", err)
+	}
+	n.TakeFile(cluster.Settings{SegmentsMax: 2, TickSchedule: "@hourly"})
+	n.replicateFile(t.Context())
+	if s := n.Document.Applied(); s.Settings.SegmentsMax != 2 || s.FileSettings().TickSchedule != "@daily" {
+		t.Errorf("the file has given %+v", s.Settings)
 	}
 }
