@@ -3,7 +3,6 @@ package systemtest
 import (
 	"encoding/json"
 	"errors"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,14 +39,11 @@ func (f *fixture) interruptImport() {
 	expiry, stateFile := f.inDays(100), filepath.Join(f.t.TempDir(), "state")
 	command := f.importCommand(stateFile)
 	command.Stderr = f.t.Output()
-	input, err := command.StdinPipe()
-	if err := errors.Join(err, command.Start()); err != nil {
+	command.Stdin = strings.NewReader(strings.Repeat(recordOf(id, importedTitle, expiry)+"\n", 1_000_000)) // seconds of work
+	if err := command.Start(); err != nil {
 		f.t.Fatal(err)
 	}
 	harness.WaitConverging(f.t, "the import recording its progress", func() error {
-		if _, err := io.WriteString(input, strings.Repeat(recordOf(id, importedTitle, expiry)+"\n", 1000)); err != nil {
-			f.t.Fatal(err)
-		}
 		state, _ := os.ReadFile(stateFile) // a missing file has no progress
 		_, err := importedRecords(state)
 		return err

@@ -59,15 +59,15 @@ func TestAStreamKeepsOnlyWhatItReadsAfterAnErasure(t *testing.T) {
 	s.WaitReady(s.Nodes...)
 	stream, _ := s.importPipe("--stream")
 	list, log := s.importPipe()
-	others := strings.Repeat("somebody-else\n", 10_000)
 	fmt.Fprint(stream, "user_id\nfirst\n")
-	fmt.Fprint(list, "user_id\n"+others)
-	s.await(http.MethodGet, "/segments/readers/count", "", http.StatusOK, `"usersCount":2`)
+	fmt.Fprint(list, "user_id\n"+strings.Repeat("somebody-else\n", 20_000)) // more than a pipe holds, so the import is reading
+	s.await(http.MethodGet, "/segments/readers/count", "", http.StatusOK, `"usersCount":1`)
 	s.run("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
 
-	fmt.Fprint(list, "ann\n"+others)
-	harness.Eventually(t, time.Minute, "the warning", func() error {
-		if said := harness.ReadText(t, log); !strings.Contains(said, "say --stream") {
+	fmt.Fprint(list, "ann\n")
+	list.Close()
+	harness.Eventually(t, time.Minute, "the end of the list", func() error {
+		if said := harness.ReadText(t, log); !strings.Contains(said, "left out 1 record") {
 			return fmt.Errorf("the import says %q", said)
 		}
 		return nil

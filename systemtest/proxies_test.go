@@ -20,13 +20,13 @@ import (
 	"headcount/systemtest/internal/postgres"
 )
 
-// An import reads its users from a pipe, and each node is killed in turn while it sends them.
+// An import reads a stream of users, and each node is killed in turn while it sends them.
 func TestImportThroughProxies(t *testing.T) {
 	harness.ParallelHeavy(t)
 	for name, start := range map[string]func(*testing.T, []*harness.Node) string{"nginx": harness.StartNginx, "HAProxy": func(t *testing.T, nodes []*harness.Node) string { return harness.StartHAProxy(t, nodes) }} {
 		t.Run(name, func(t *testing.T) {
 			c := harness.StartCluster(t, harness.Settings{})
-			command := exec.CommandContext(t.Context(), harness.Program, "import", "-", "--url", start(t, c.Nodes), "--segment", "vip", "--expires-in", "30d")
+			command := exec.CommandContext(t.Context(), harness.Program, "import", "-", "--stream", "--url", start(t, c.Nodes), "--segment", "vip", "--expires-in", "30d")
 			var said strings.Builder
 			command.Stdout, command.Stderr = &said, &said
 			input, err := command.StdinPipe()
