@@ -11,20 +11,36 @@ import (
 // What mail programs, spreadsheets, editors and terminals put around a name. The rules only refuse, and never repair: they
 // cannot know which form the cluster has.
 
-// isPlain reports whether an ID has only letters and digits of ASCII, with single hyphens or underscores between them. Most
-// IDs do, and skip the slower checks.
+// isPlain reports whether an ID is a word, a number, a UUID or an address in lower case, all in ASCII. Most IDs are, and skip the
+// slower checks.
 func isPlain(id string) bool {
-	afterMark := true
+	allowed := &wordBytes
+	if strings.IndexByte(id, '@') > 0 {
+		allowed = &addressBytes
+	}
 	for i := range len(id) {
-		c := id[i]
-		isMark := c == '-' || c == '_'
-		if isMark && afterMark || !isMark && (c < '0' || c > '9') && (c|' ' < 'a' || c|' ' > 'z') {
+		if !allowed[id[i]] {
 			return false
 		}
-		afterMark = isMark
 	}
-	return !afterMark
+	return isAlphanumeric(id[0]) && isAlphanumeric(id[len(id)-1])
 }
+
+const lowerAndDigits = "abcdefghijklmnopqrstuvwxyz0123456789"
+
+var (
+	wordBytes    = byteSet(lowerAndDigits + strings.ToUpper(lowerAndDigits) + "-_")
+	addressBytes = byteSet(lowerAndDigits + "-_.+@")
+)
+
+func byteSet(members string) (set [256]bool) {
+	for i := range len(members) {
+		set[members[i]] = true
+	}
+	return set
+}
+
+func isAlphanumeric(c byte) bool { return wordBytes[c] && c != '-' && c != '_' }
 
 func isQuote(r rune) bool { return r == '`' || unicode.Is(unicode.Quotation_Mark, r) }
 

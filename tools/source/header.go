@@ -120,8 +120,14 @@ func trimmed(fields []string) []string {
 // namesIDs matches what columns of IDs are called, beyond [usualNames].
 var namesIDs = regexp.MustCompile(`^(\pL+[ _-])+(?i:ids?|uid|e-?mail)$|^\pL*\p{Ll}(Id|ID)$|^(?i:ids|users|emails|uuid|login|username|idfa|gaid|maid)$`)
 
+// endsOfNamesIDs spare most IDs the slow [namesIDs].
+var endsOfNamesIDs = []string{"id", "ids", "mail", "emails", "users", "login", "username", "idfa"}
+
 // mayNameIDs reports whether an ID is rather the name of its column.
 func mayNameIDs(id string) bool {
-	r, usual := usualNames[plainName(id)]
-	return usual && r == roleID || namesIDs.MatchString(id)
+	name := plainName(id)
+	if r, usual := usualNames[name]; usual {
+		return r == roleID
+	}
+	return slices.ContainsFunc(endsOfNamesIDs, func(end string) bool { return strings.HasSuffix(name, end) }) && namesIDs.MatchString(id)
 }

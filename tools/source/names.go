@@ -129,7 +129,7 @@ func (f *File) doubtID(id string) string {
 	switch {
 	case placeholders[id], noValue(id):
 		return "its ID is a placeholder that stands for no user, or the hash of one: leave such records out with --where, or say --verbatim if it is a real ID"
-	case !hasDigit(id) && mayNameIDs(id):
+	case !strings.ContainsAny(id, "0123456789@") && mayNameIDs(id):
 		return "its ID looks like the name of a column: if this line names the columns, leave out --header or delete the lines above it; if it is an ID, say --verbatim"
 	case isPlain(id):
 		return ""
@@ -146,8 +146,6 @@ func (f *File) doubtID(id string) string {
 	}
 	return ""
 }
-
-func hasDigit(text string) bool { return strings.ContainsAny(text, "0123456789") }
 
 // mayListIDs allows for IDs such as oauth2|github|17, {3F2504E0-4F89} and Lovelace, Ada.
 func mayListIDs(id string) bool {

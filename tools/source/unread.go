@@ -65,6 +65,10 @@ const (
 	aheadMin = 48 * time.Hour
 	// numbersAheadMax tells Unix times from phone numbers and keys of as many digits.
 	numbersAheadMax = 2 * 365 * 24 * time.Hour
+
+	// Reading a time takes as long as reading a record, so a long column with an ordinary name is sampled.
+	timesLookedAll   = 10_000
+	timesLookedEvery = 16
 )
 
 // doubtUnread doubts a value that may be the expiry of its record. It stops watching a column that holds no times.
@@ -76,6 +80,9 @@ func (f *File) doubtUnread(r *rawRecord, c *sieveColumn, value string) {
 	case endIfTime:
 		_, isEnd = f.timeOf(value)
 	default:
+		if c.times++; c.times > timesLookedAll && c.times%timesLookedEvery != 0 {
+			return
+		}
 		at, isTime := f.timeOf(value)
 		if isEnd = isTime && time.Until(at) > aheadMin; !isTime {
 			c.end = endNever

@@ -51,6 +51,7 @@ type sieveColumn struct {
 	isNamed       bool                     // its name suggests what it is watched for
 	isMark        bool                     // see [marksRecords]
 	end           endKind
+	times         int  // values that it has had while it may be the expiry
 	mayBeUser     bool // if it holds an address, and the ID is none
 	looked        int  // for an address, at so many values
 }
