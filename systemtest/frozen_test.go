@@ -58,6 +58,7 @@ func TestNoCommandIsDefeatedByAFrozenNode(t *testing.T) {
 		},
 		{
 			{"status", 0, frozen.ID},
+			{"rename g h", 0, "renamed"},
 			{"set cluster.segments_max 500", 0, "set"},
 			{"dismiss segments-full", 1, "there is no such finding"},
 			{"import --replace --expires-in 1d " + list, 0, `replaced "vip"`},

@@ -194,7 +194,8 @@ func (n *night) importOf(segment string, ids []string) []string {
 
 func (n *night) replaceWith(segment string, ids []string) {
 	n.t.Helper()
-	n.run(n.importOf(segment, ids)...).Want(n.t, 0, "replaced")
+	// A segment that is half replaced has members of both lists, and so may shrink much.
+	n.run(append(n.importOf(segment, ids), "--max-shrink", "100%")...).Want(n.t, 0, "replaced")
 }
 
 // reach starts the import, and returns when the replacement has stopped at its step.
