@@ -3,8 +3,9 @@
 package encode
 
 import (
-	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -31,15 +32,16 @@ func Text(dst []byte, text string) []byte {
 	return append(dst, '"')
 }
 
+// options leave what a marshaler has written as it is.
+var options = jsonv2.JoinOptions(json.DefaultOptionsV1(), jsontext.EscapeForHTML(false), jsontext.EscapeForJS(false))
+
 // JSON returns a value as one line, by encoding/json. It panics if that cannot marshal the value's type.
 func JSON(value any) []byte {
-	var line bytes.Buffer
-	encoder := json.NewEncoder(&line)
-	encoder.SetEscapeHTML(false)
-	if err := encoder.Encode(value); err != nil {
+	line, err := jsonv2.Marshal(value, options)
+	if err != nil {
 		panic(err)
 	}
-	return line.Bytes()
+	return append(line, '\n')
 }
 
 // String and Strings are written like [Text] by encoding/json, whose own escapes differ. Nil is an empty array.
