@@ -26,7 +26,7 @@ func TestADownloadIsWholeOrFails(t *testing.T) {
 	for i := range users {
 		file = fmt.Appendf(file, "\"u%06d%s\"\n", i, strings.Repeat(`""`, 120))
 	}
-	harness.Command(t, "import", harness.WriteInput(t, "vip.csv", string(file)), "--url", n.Base, "--segment", "vip", "--expires-in", "1d").Want(t, 0, "")
+	harness.Command(t, "import", harness.WriteInput(t, "vip.csv", string(file)), "--url", n.Base, "--segment", "vip", "--expires-in", "1d", "--verbatim").Want(t, 0, "")
 
 	await := func(method, url string, status int, words string) {
 		t.Helper()

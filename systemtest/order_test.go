@@ -170,5 +170,5 @@ func TestRepliesWarnOfTitlesThatAreNoSegments(t *testing.T) {
 	} {
 		harness.Eventually(t, 20*time.Second, c.path, func() error { return harness.WantReply(c.method, n.Base+c.path, c.body, c.status, c.words) })
 	}
-	harness.Command(t, "import", "--url", n.Base, "--segment", "seen", "--header", "id,expiry", harness.WriteInput(t, "scores", "ann\t1700000000\n")).Want(t, 0, "warning: all memberships had expired")
+	harness.Command(t, "import", "--url", n.Base, "--segment", "seen", "--header", "id,expiry", harness.WriteInput(t, "scores", "ann\t1700000000\n")).Want(t, 1, "all memberships had expired")
 }
