@@ -82,7 +82,7 @@ func TestEachPackageUpgradesTheOneBefore(t *testing.T) {
 	tree := newSourceTree(t)
 	before := "0.0.0+812.gcaf7fc0" // the package of 0.3.0
 	// Enough builds of one number that their hashes are not in order by chance, and their count gains a digit.
-	for _, number := range strings.Fields(strings.Repeat("0.4.0-dev ", 11) + "0.4.0 0.4.1-dev 0.10.0-dev 0.10.0") {
+	for number := range strings.FieldsSeq(strings.Repeat("0.4.0-dev ", 11) + "0.4.0 0.4.1-dev 0.10.0-dev 0.10.0") {
 		tree.number(number)
 		tree.commit()
 		version := tree.shell(`sh scripts/version.sh --package "$(sh scripts/version.sh)"`)

@@ -51,7 +51,6 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 			t.Errorf("%s: until before now: %v, %v", id, points, err)
 		}
 	}
-	var invalid *Invalid
 	never := Read{Min: []ShardIndex{{Shard: 99}}}
 	n := c.nodes["n2"]
 	_, countsErr := n.CountsAt(never, 0)
@@ -59,7 +58,7 @@ func TestEveryNodeLooksAhead(t *testing.T) {
 	_, overlapErr := n.Overlap(t.Context(), never, []string{"RU", "c"})
 	_, historyErr := n.History(never, []byte("RU"), 0, 1)
 	for _, err := range []error{countsErr, forecastErr, overlapErr, historyErr} {
-		if !errors.As(err, &invalid) {
+		if _, ok := errors.AsType[*Invalid](err); !ok {
 			t.Errorf("a version of another cluster: %v", err)
 		}
 	}

@@ -88,8 +88,7 @@ func TestListIsReplacedOnce(t *testing.T) {
 			}, func() any { return n.document.Applied() })
 		}
 		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil)
-		var gone *NotFound
-		if !errors.As(err, &gone) {
+		if _, ok := errors.AsType[*NotFound](err); !ok {
 			t.Errorf("a replacement with what is gone: %v", err)
 		}
 		if n := c.count("n1", "sports"); n != int64(size) {

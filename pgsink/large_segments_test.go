@@ -3,6 +3,7 @@ package pgsink
 import (
 	"fmt"
 	"hash/fnv"
+	"maps"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -45,9 +46,7 @@ func TestShardsChangeTheirOwnUsersOnly(t *testing.T) {
 			write([]fsm.Record{empty("a"), replace("b", "a"), replace("b", "c")}[(round+int(shard))%3])
 			pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 		}
-		for key, expiry := range model {
-			all[key] = expiry
-		}
+		maps.Copy(all, model)
 		copytest.RequireEqual(t, usersTable(t, url), all)
 	}
 	if len(all) == 0 {

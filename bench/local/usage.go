@@ -39,7 +39,7 @@ func withDescendants(pids []int) []int {
 	all := slices.Clone(pids)
 	for i := 0; i < len(all); i++ {
 		children, _ := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", all[i])) // none, then
-		for _, child := range strings.Fields(string(children)) {
+		for child := range strings.FieldsSeq(string(children)) {
 			pid, _ := strconv.Atoi(child) // digits
 			all = append(all, pid)
 		}

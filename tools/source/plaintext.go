@@ -48,8 +48,8 @@ func (f *File) plainText(from io.Reader) (text *bufio.Reader, halved bool, err e
 	if err != nil && err != io.EOF {
 		return nil, false, err
 	}
-	if i := bytes.IndexByte(head, 0); i >= 0 {
-		return nil, false, fmt.Errorf("line %d has a zero byte: the file is not text, or is UTF-16 without a byte order mark: save it as UTF-8", 1+bytes.Count(head[:i], []byte("\n")))
+	if before, _, ok := bytes.Cut(head, []byte{0}); ok {
+		return nil, false, fmt.Errorf("line %d has a zero byte: the file is not text, or is UTF-16 without a byte order mark: save it as UTF-8", 1+bytes.Count(before, []byte("\n")))
 	}
 	if bytes.IndexByte(head, '\r') >= 0 && bytes.IndexByte(head, '\n') < 0 {
 		lines := text

@@ -32,7 +32,7 @@ func TestDigestsJudge(t *testing.T) {
 		{"the other has left", "a1x b1y", []string{"a"}, undisputed},
 	} {
 		d := new(digests)
-		for _, n := range strings.Fields(test.noted) {
+		for n := range strings.FieldsSeq(test.noted) {
 			d.note(n[:1], peers.DigestAt{Index: uint64(n[1] - '0'), Digest: n[2:]})
 		}
 		if got, _ := d.judge("a", test.voters); got != test.want {

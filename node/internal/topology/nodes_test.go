@@ -88,7 +88,7 @@ func newNode(t *testing.T) *testNode {
 	o := Options{
 		Self: peers.Addresses{ID: "n1", Peer: ln.Addr().String()}, Fatal: fatal, Logger: quiet, Shards: n,
 		CheckHistoryKept: func(cluster.Settings) error { return nil },
-		Dir: dir, Document: document.NewKeeper(dir), Life: new(life.Cycle), Clock: clock.New("n1", time.Second, peers.ReportFreshFor, quiet),
+		Dir:              dir, Document: document.NewKeeper(dir), Life: new(life.Cycle), Clock: clock.New("n1", time.Second, peers.ReportFreshFor, quiet),
 	}
 	o.Peers = peers.New(peers.Options{
 		Self: o.Self, Cluster: "test", Listener: ln, Fatal: fatal, Logger: quiet, Dir: dir, Document: o.Document, Life: o.Life, Clock: o.Clock, Local: n,

@@ -73,7 +73,7 @@ func TestFindingsSayWhyANodeGetsNothing(t *testing.T) {
 	} {
 		s := &cluster.State{Birth: &cluster.Birth{}, Nodes: map[string]cluster.Node{}}
 		s.Settings.Replicas, s.Settings.SplitAuto = 3, true
-		for _, id := range strings.Split(test.nodes, "") {
+		for id := range strings.SplitSeq(test.nodes, "") {
 			s.Nodes[id] = cluster.Node{ID: id, State: cluster.Member}
 		}
 		for voters := range strings.FieldsSeq(test.shards) {

@@ -235,8 +235,7 @@ func TestAFullQueueRefusesAtOnce(t *testing.T) {
 	defer close(release)
 	for i := 0; ; i++ {
 		_, err := q.Add(Small, put(fmt.Sprint(i), "s", nextWeek), nil, false)
-		var not *fault.NotApplied
-		if errors.As(err, &not) {
+		if _, ok := errors.AsType[*fault.NotApplied](err); ok {
 			if q.QueuedBytes() > q.BytesMax {
 				t.Errorf("%d bytes wait, more than %d", q.QueuedBytes(), q.BytesMax)
 			}
