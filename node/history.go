@@ -28,10 +28,14 @@ func (n *Node) checkHistoryKept(to cluster.Settings) error {
 	if lost == 0 {
 		return nil
 	}
+	cause := fmt.Sprintf("keeps only %d", after.points)
+	if lost > len(points)-after.points {
+		cause = "covers only " + timeparse.FormatLength(after.seconds)
+	}
 	return &Refused{Code: errcode.DropsHistory, Reason: fmt.Sprintf(
-		"this change drops %d of the %d points of the history, those up to %s, because the history then covers only %s: "+
+		"this change drops %d of the %d points of the history, those up to %s, because the history then %s: "+
 			`it is made only with headcount set --yes, or with "dropHistory":true in the API`,
-		lost, len(points), time.Unix(points[lost-1].At, 0).UTC().Format(time.RFC3339), timeparse.FormatLength(after.seconds))}
+		lost, len(points), time.Unix(points[lost-1].At, 0).UTC().Format(time.RFC3339), cause)}
 }
 
 // extent is how much a full history holds.

@@ -87,7 +87,7 @@ func TestHistoryIsNeitherInventedNorDroppedUnasked(t *testing.T) {
 	}
 
 	err := n.Set(cluster.HistoryPointsKey, "1", false)
-	if refused, ok := errors.AsType[*Refused](err); !ok || refused.Code != errcode.DropsHistory || !strings.Contains(refused.Reason, "points of the history") {
+	if refused, ok := errors.AsType[*Refused](err); !ok || refused.Code != errcode.DropsHistory || !strings.Contains(refused.Reason, "keeps only 1:") {
 		t.Errorf("a shorter history: %v", err)
 	}
 	file := n.document.Newest().FileSettings()
