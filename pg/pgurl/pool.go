@@ -76,9 +76,11 @@ func (p *Pool) readSecrets(conn *pgx.ConnConfig) error {
 	if err != nil {
 		return err
 	}
-	now := config.ConnConfig
-	conn.Host, conn.Port, conn.Fallbacks = now.Host, now.Port, now.Fallbacks
-	conn.User, conn.Password, conn.TLSConfig = now.User, now.Password, now.TLSConfig
+	// pgx ties the client's certificate to the whole configuration, so the new one takes over what the pool has set in the old.
+	now := config.ConnConfig.Config
+	now.Database, now.RuntimeParams, now.ConnectTimeout = conn.Database, conn.RuntimeParams, conn.ConnectTimeout
+	now.DialFunc, now.AfterConnect, now.OnPgError = conn.DialFunc, conn.AfterConnect, conn.OnPgError
+	conn.Config = now
 	return nil
 }
 
