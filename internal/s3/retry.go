@@ -23,7 +23,7 @@ const (
 	renewalsMax = 2               // in a row: then the source of the credentials has no better ones
 )
 
-// persist goes around the SDK's own retries, which end within seconds, and take expired credentials for final.
+// persist goes around the SDK's own retries, which end within seconds.
 func (b *Bucket) persist(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
 	out, metadata, err := next.HandleFinalize(ctx, in)
 	end := time.Now().Add(patience)
@@ -54,6 +54,9 @@ func (b *Bucket) persist(ctx context.Context, in middleware.FinalizeInput, next 
 // mayPass reports whether to wait for a failure to end. Until a store has answered, the endpoint is more likely wrong.
 func (b *Bucket) mayPass(err error) bool {
 	if b.client.Options().RetryMaxAttempts > 0 { // the user has set the number
+		return false
+	}
+	if isExpired(err) { // the SDK counts it as retryable, but only new credentials help
 		return false
 	}
 	return isThrottled(err) || b.answered && retry.IsErrorRetryables(retry.DefaultRetryables).IsErrorRetryable(err).Bool()
