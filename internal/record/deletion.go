@@ -1,6 +1,9 @@
 package record
 
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // Mark is a kind of field with which change data capture tools tell deleted rows from the others. A record that has such a
 // mark must not be taken for an addition.
@@ -65,7 +68,21 @@ func (m *markName) matches(name []byte) bool {
 		}
 		name = withoutLastSeparators(name[:len(name)-1])
 	}
-	return !m.whole || len(name) == 0
+	return len(name) == 0 || !m.whole && !endsInNegation(name)
+}
+
+// endsInNegation reports whether the beginning of a name turns its end around, as in not_deleted and isUndeleted.
+func endsInNegation(begin []byte) bool {
+	for _, word := range [...]string{"not", "non", "un"} {
+		at := len(begin) - len(word)
+		if at < 0 || !strings.EqualFold(string(begin[at:]), word) {
+			continue
+		}
+		if at == 0 || isSeparator(begin[at-1]) || begin[at] < 'a' { // run_deleted is a mark
+			return true
+		}
+	}
+	return false
 }
 
 func withoutLastSeparators(name []byte) []byte {
