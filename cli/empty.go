@@ -22,7 +22,8 @@ func emptyCommand() (c *cobra.Command) {
 	var yes bool
 	c = ask("empty SEGMENT", "remove all users from a segment", client.Options{},
 		func(ctx context.Context, headcount *client.Client, args []string) (any, error) {
-			if !mayEnd(c, usesOf(ctx, headcount, args[0]), yes, fmt.Sprintf("Remove all users from %q?", args[0])) {
+			uses, _ := usesOf(ctx, headcount, args[0])
+			if !mayEnd(c, uses, yes, fmt.Sprintf("Remove all users from %q?", args[0])) {
 				return nil, errors.New("nothing was emptied")
 			}
 			return statusOf(headcount.Empty(ctx, args[0]))
@@ -37,9 +38,11 @@ func mayEnd(c *cobra.Command, uses []string, yes bool, question string) bool {
 	for _, use := range uses {
 		warn(c, use)
 	}
-	asks := len(uses) > 0 && !yes && isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr())
+	asks := len(uses) > 0 && !yes && canAsk(c)
 	return !asks || confirmed(c, question)
 }
+
+func canAsk(c *cobra.Command) bool { return isTerminal(c.InOrStdin()) && isTerminal(c.ErrOrStderr()) }
 
 func hasHistory(ctx context.Context, headcount *client.Client, title string) bool {
 	if !hasMembers(ctx, headcount, title) {
@@ -65,15 +68,16 @@ func countOf(ctx context.Context, headcount *client.Client, title string) (uint6
 }
 
 // usesOf says what depends on a segment, as far as the token may read that.
-func usesOf(ctx context.Context, headcount *client.Client, title string) (uses []string) {
+func usesOf(ctx context.Context, headcount *client.Client, title string) (uses []string, isExcluded bool) {
 	if !hasMembers(ctx, headcount, title) {
-		return nil
+		return nil, false
 	}
 	audiences, _ := headcount.SavedAudiences(ctx, client.Linearizable()) // a warning must not make the command fail
 	for _, a := range audiences {
 		switch e, _ := audience.Parse(a.Expression); { // the cluster has parsed it
 		case !slices.Contains(e.Titles, title):
 		case slices.Contains(e.Excluded(), title):
+			isExcluded = true
 			uses = append(uses, fmt.Sprintf("the saved audience %q excludes %q, whose users may then enter it", a.Name, title))
 		default:
 			uses = append(uses, fmt.Sprintf("the saved audience %q uses %q", a.Name, title))
@@ -82,7 +86,7 @@ func usesOf(ctx context.Context, headcount *client.Client, title string) (uses [
 	if watches, _ := headcount.Watches(ctx); isWatched(watches, title) {
 		uses = append(uses, fmt.Sprintf("%q is watched, so readers of the feed and webhooks are told that all its users have left", title))
 	}
-	return uses
+	return uses, isExcluded
 }
 
 func isTerminal(stream any) bool {

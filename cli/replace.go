@@ -18,7 +18,8 @@ const (
 	shrinkDefaultUsage = "(default: 25% if it has at least 100 members)"
 
 	keptTitleHelp = "Saved audiences, a watch and the history keep the title %s, and the command lists them.\n" +
-		"On a terminal, it asks for confirmation if a saved audience or a watch uses %[1]s."
+		"On a terminal, it asks for confirmation if a saved audience or a watch uses %[1]s.\n" +
+		"Without one, it needs --yes if a saved audience excludes %[1]s."
 )
 
 // shrinkFlag defines --max-shrink, which leaves limit nil unless it is given.
@@ -61,8 +62,10 @@ func renameCommand() (c *cobra.Command) {
 			if err := mayMove(c, headcount, old, title, yes, func() error { return checkUnused(ctx, headcount, title) }); err != nil {
 				return nil, fmt.Errorf("%w; nothing was renamed", err)
 			}
-			_, err := headcount.Replace(ctx, title, old)
-			return "renamed", err
+			if _, err := headcount.Replace(ctx, title, old); err != nil {
+				return nil, fmt.Errorf("renaming %q: %w", old, err)
+			}
+			return "renamed", nil
 		})
 	c.Long = c.Short + "\n\nDo not write to NEW until the command has ended.\n" + fmt.Sprintf(keptTitleHelp, "OLD")
 	c.Flags().BoolVar(&yes, "yes", false, "do not ask for confirmation")
@@ -82,8 +85,12 @@ func mayMove(c *cobra.Command, headcount *client.Client, from, to string, yes bo
 		warn(c, fmt.Sprintf("the history of %q stays with that title, and %q keeps its own", from, to))
 	}
 	question := fmt.Sprintf("Move all users of %q to %q, although the audiences or the watch above keep using the old title?", from, to)
-	if !mayEnd(c, usesOf(c.Context(), headcount, from), yes, question) {
+	uses, isExcluded := usesOf(c.Context(), headcount, from)
+	if !mayEnd(c, uses, yes, question) {
 		return errors.New("that was not confirmed")
+	}
+	if isExcluded && !yes && !canAsk(c) { // the next member of the old title would end the refusal of an empty exclusion
+		return fmt.Errorf("a saved audience excludes %q, and would hand out its present members: have the audience exclude %q too, and then give --yes", from, to)
 	}
 	return checkTarget()
 }
@@ -110,7 +117,7 @@ func checkUnused(ctx context.Context, headcount *client.Client, title string) er
 		return fmt.Errorf("checking that %q has no members: %w", title, err)
 	}
 	if members > 0 {
-		return fmt.Errorf("%q has %s, who would be lost: choose another title, merge the segments as docs/SEGMENTS.md shows, or use headcount replace",
+		return fmt.Errorf("%q has %s, who would be lost: choose another title, or merge the segments as docs/SEGMENTS.md shows",
 			title, display.Counted(int64(members), "member"))
 	}
 	return nil
