@@ -26,7 +26,7 @@ func TestAskTheCluster(t *testing.T) {
 		{"get u1", exitOK, "SEGMENT  EXPIRES\nnews     2099-01-01T00:00:00Z\nsports   2099-12-28T13:20:00Z\n"},
 		{"rm u1 news", exitOK, "deleted\n"},
 		{"rm u1", exitUsage, "nobody was erased, because --suppress is missing"},
-		{"rm u1 --suppress soon", exitUsage, "is not a length of time, so nobody was erased"},
+		{"rm u1 --suppress soon", exitUsage, "; nobody was erased"},
 		{"rm u1 --suppress none", exitOK, "erased\n"},
 		{"rm u1 sports", exitOK, "absent\n"},
 		{"count sports", exitOK, "1\n"},

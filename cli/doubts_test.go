@@ -21,6 +21,9 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		{"id,who\n1,cy@example.com\n", adds, "--columns"},
 		{"id,contact_id,remove\nann,bob,true\n", adds, "--columns"},
 		{"id,contact_id,gone\nann,bob,true\n", adds + " --remove-if gone", "--columns"},
+		{"email,deleted,status\ncy,0,subscribed\ndi,0,Left by phone\n", adds + " --remove-if deleted", "--where"},
+		{"email,renewal\ncy,n/a\ndi,2999-06-01\n", adds, "--columns ,,renewal"},
+		{"email,expiry\ncy,2020-01-01\n", "", "all memberships had expired"},
 		{late, "--remove", "--all-records"},
 		{late, adds, "--all-records"},
 		{"id\n" + strings.Repeat("cy\n", 60_000) + "9.91214E+15\n", adds, "--verbatim"},
@@ -40,9 +43,23 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		node.wantMembers(t, members{"s": "ann bob"})
 	}
 
+	t.Run("and its advice works with a state file", func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		os.WriteFile("list", []byte("id,status\nann,active\nbob,unsubscribed\n"), 0o600)
+		wantRun(t, "import list --segment s --expires-in 1d --state state", exitFailed, "--where")
+		wantRun(t, "import list --segment s --expires-in 1d --state state --where status=active", exitOK, "1 created")
+		node.wantMembers(t, members{"s": "ann"})
+	})
+	t.Run("and a stream only after the earlier records", func(t *testing.T) {
+		status, said := runOnPipe(t, "id,status\nann,active\nbob,unsubscribed\ncy,active\n", strings.Fields("import - --stream --segment s "+adds)...)
+		wantSaid(t, status, said, exitFailed, "line 3", "first 1 record")
+		node.wantMembers(t, members{"s": "ann"})
+	})
 	t.Run("but not at the status of opt-outs", func(t *testing.T) {
 		status, said := importText(t, "email,status\nann,unsubscribed\nbob,cleaned\n", "--segment", "optout")
 		wantSaid(t, status, said, exitOK, "2 created")
+		status, said = importText(t, "email,segment,status\neve,optout,unsubscribed\n", "--expires-in", "never")
+		wantSaid(t, status, said, exitOK, "1 created")
 		status, said = importText(t, "email,status\ncy,unsubscribed\ndi,subscribed\n", "--segment", "optout")
 		wantSaid(t, status, said, exitFailed, "--where", "nothing was imported")
 	})

@@ -26,7 +26,7 @@ type fileFlags struct {
 	lowerCase, verbatim, remove   bool
 	allRecords                    bool
 
-	optOuts bool // the cluster says that the segment is protected
+	optOuts []string // the titles that the cluster protects
 }
 
 func (r *fileFlags) define(f *pflag.FlagSet) {
@@ -48,7 +48,16 @@ func (r *fileFlags) define(f *pflag.FlagSet) {
 	f.StringVar(&r.capExpiry, "cap-expiry", "", "shorten every expiry, including \"never\", to at most this `lifetime` from now, such as 365d")
 	f.StringVar(&r.orderBy, "order-by", "", "`column` with the time or the sequence number of each record: of several records for one membership, the one with the highest value wins")
 	f.BoolVar(&r.remove, "remove", false, "take the users out of their segments, instead of adding them")
-	f.StringVar(&r.removeIf, "remove-if", "", "treat a record as a removal if this `column` holds true or a time; or list the values that mean a removal, as in Op=D,DELETE")
+	f.Func("remove-if", "treat a record as a removal if this `column` holds true or a time; or list the values that mean a removal, as in Op=D,DELETE", func(text string) error {
+		switch {
+		case text == "":
+			return errors.New("it is empty, so nothing was changed: give it a value, or leave it out")
+		case r.removeIf != "":
+			return errors.New("give it once, with all values, as in Op=D,DELETE")
+		}
+		r.removeIf = text
+		return nil
+	})
 	r.defineReading(f)
 }
 

@@ -98,8 +98,11 @@ func importUsers(ctx context.Context, o importer.Options, flags importFlags, pat
 		o.From = &source.Table{DSN: flags.dsn, Query: flags.query, Zone: at, Segment: o.Segment}
 		return importer.Run(ctx, o)
 	}
-	if f := &flags.file; f.segment != "" && !f.remove && importer.IsProtected(ctx, o, f.segment) {
-		f.expiresIn, f.optOuts = cmp.Or(f.expiresIn, record.NeverText), true
+	if f := &flags.file; !f.remove {
+		f.optOuts = importer.Protected(ctx, o)
+		if slices.Contains(f.optOuts, f.segment) {
+			f.expiresIn = cmp.Or(f.expiresIn, record.NeverText)
+		}
 	}
 	return importFiles(ctx, o, flags, at, path)
 }

@@ -41,6 +41,7 @@ func TestChangeFiles(t *testing.T) {
 		{name: "Debezium", args: "--remove-if __deleted", text: debezium, want: members{"s": "u1"}},
 		{name: "Debezium unmarked", text: debezium, status: exitFailed, says: []string{"--remove-if __deleted"}},
 		{name: "marks that are all false", args: "--segment s", text: "user_id,deleted,deleted_at\nu1,false,\nu2,,0000-00-00\n", want: members{"s": "u1 u2"}},
+		{name: "two flags for marks", args: "--remove-if Op=D --remove-if Op=X", text: dms, status: exitUsage, says: []string{"give it once"}},
 		{name: "a misspelt mark", args: "--remove-if _op=D", text: dms, status: exitFailed, says: []string{`did you mean "Op"`}},
 		{name: "a condition as in JavaScript", args: "--remove-if Op==D", text: dms, status: exitUsage},
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -112,7 +113,11 @@ func TestAnImportFromS3ResumesUnlessAnObjectHasChanged(t *testing.T) {
 	for _, url := range []string{"@a/", "@a/0.csv"} {
 		line := "import --expires-in 30d " + url + " --state " + filepath.Join(t.TempDir(), "state")
 		server.Put(t, "a/0.csv", rows)
-		server.Refuse(t, asksForLaterBytes)
+		var checked sync.Map
+		server.Refuse(t, func(r *http.Request) bool { // once the import has checked the object, and posts it
+			_, again := checked.LoadOrStore(r.Header.Get("Range"), true)
+			return again && asksForLaterBytes(r)
+		})
 		wantRun(t, line, exitFailed, "AccessDenied")
 		server.Refuse(t, func(*http.Request) bool { return false })
 		server.Put(t, "a/0.csv", bytes.Replace(rows, []byte("u0"), []byte("v0"), 1))

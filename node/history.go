@@ -34,7 +34,7 @@ func (n *Node) checkHistoryKept(to cluster.Settings) error {
 	}
 	return &Refused{Code: errcode.DropsHistory, Reason: fmt.Sprintf(
 		"this change drops %d of the %d points of the history, those up to %s, because the history then %s: "+
-			`it is made only with headcount set --yes, or with "dropHistory":true in the API`,
+			`headcount set --yes accepts that, and so does "dropHistory":true in the API`,
 		lost, len(points), time.Unix(points[lost-1].At, 0).UTC().Format(time.RFC3339), cause)}
 }
 

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/csvsafe"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/workload"
 )
@@ -220,5 +221,9 @@ func (s *savedTrial) download(n *harness.Node, path string) []string {
 	if err != nil || len(rows) == 0 || rows[0][0] != "id" || got.Header.Get("Headcount-Copy-Age") == "" {
 		s.Fatalf("%s: %v with %v: %v", path, got, got.Header, err)
 	}
-	return slices.Sorted(slices.Values(slices.Concat(rows[1:]...)))
+	ids := slices.Concat(rows[1:]...)
+	for i, cell := range ids {
+		ids[i] = csvsafe.FromPlain(cell)
+	}
+	return slices.Sorted(slices.Values(ids))
 }

@@ -3,6 +3,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -154,6 +155,9 @@ func (m *importer) add(ctx context.Context) error {
 	stopSending := m.sendInTime(reading)
 	err := m.readAll(reading, "importing", m.window.add)
 	stopSending()
+	if m.o.Stream && err != nil && reading.Err() == nil { // what a stream has given cannot be read again
+		err = cmp.Or(m.window.close(nil), err)
+	}
 	err = m.window.close(err)
 	var unsettled error
 	if err == nil {
@@ -167,6 +171,9 @@ func (m *importer) add(ctx context.Context) error {
 	m.report(time.Since(began))
 	if err != nil {
 		err = errors.Join(err, m.file.save(m.state))
+		if m.o.Stream {
+			return fmt.Errorf("%w (only the stream's first %s arrived for certain: send the others again)", err, m.counted(m.state.Records))
+		}
 		return fmt.Errorf("%w (start the import again: nothing is counted twice)", err)
 	}
 	if m.answered {

@@ -38,10 +38,10 @@ func askLimits(ctx context.Context, o Options, roles ...string) (l limits, _ err
 	return l, nil
 }
 
-// IsProtected reports whether the cluster says that a segment holds opt-outs.
-func IsProtected(ctx context.Context, o Options, title string) bool {
+// Protected returns the titles of the segments that hold opt-outs, or nil if no node says so.
+func Protected(ctx context.Context, o Options) []string {
 	l, _ := askLimits(ctx, o) // the import itself reports what is wrong with the token
-	return slices.Contains(l.ProtectedSegments, title)
+	return l.ProtectedSegments
 }
 
 func (l limits) areKnown() bool { return l.LifetimeMax > 0 }

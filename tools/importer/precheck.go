@@ -16,24 +16,19 @@ const (
 
 // precheck reads files to their ends before the first write, so that a doubt or a damage leaves the cluster as it was.
 func (m *importer) precheck(ctx context.Context, files *source.Files) error {
-	hadState := m.state.Upload != ""
 	if m.o.State != "" { // a run that is killed meanwhile is resumed within its upload
 		if err := m.awaitUpload(); err != nil {
 			return err
 		}
 	}
-	read, err := 0, m.keepPipes(ctx, files)
+	err := m.keepPipes(ctx, files)
 	if err == nil {
-		read, err = m.readAhead(ctx, files)
+		err = m.readAhead(ctx, files)
 	}
-	if err == nil {
-		return nil
+	if err != nil {
+		return fmt.Errorf("%w; nothing was imported", m.o.named(interrupted(ctx, err)))
 	}
-	err = fmt.Errorf("%w; nothing was imported", m.o.named(interrupted(ctx, err)))
-	if read == 0 && !hadState && ctx.Err() == nil { // the next run needs other options, which the state file would not take
-		err = errors.Join(err, m.file.remove())
-	}
-	return err
+	return nil
 }
 
 func (m *importer) keepPipes(ctx context.Context, files *source.Files) error {
@@ -50,13 +45,13 @@ func (m *importer) keepPipes(ctx context.Context, files *source.Files) error {
 	return err
 }
 
-func (m *importer) readAhead(ctx context.Context, files *source.Files) (read int, err error) {
+func (m *importer) readAhead(ctx context.Context, files *source.Files) error {
 	m.show(m.newBar(ctx, "checking"), nil)
 	defer m.hideBar()
-	err = files.Check(ctx, func() {
+	read := 0
+	return files.Check(ctx, func() {
 		if read++; read%importRecordsMax == 0 {
 			m.advance(importRecordsMax)
 		}
 	})
-	return read, err
 }

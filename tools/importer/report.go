@@ -119,7 +119,7 @@ func dryRun(ctx context.Context, o Options) (err error) {
 	}
 	lists := newLists()
 	defer lists.spool.Close()
-	shown, titles := 0, map[string]bool{}
+	shown, titles, now := 0, map[string]bool{}, client.At(time.Now())
 	err = o.From.Read(ctx, "", func(f source.Found) error {
 		m.read++
 		if err := m.limits.judge(&f, o.Replace); err != nil {
@@ -132,6 +132,9 @@ func dryRun(ctx context.Context, o Options) (err error) {
 			if err := lists.add(&f); err != nil {
 				return err
 			}
+		}
+		if !f.Remove && f.Expiry != 0 && f.Expiry <= now {
+			m.total.Expired++
 		}
 		if len(titles) <= defaultSegmentsMax && !f.Remove {
 			titles[f.Segment] = true

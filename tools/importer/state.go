@@ -82,6 +82,9 @@ func (f *stateFile) read(source, cluster string) (importState, error) {
 	if err := json.Unmarshal(data, &kept); err != nil {
 		return state, fmt.Errorf("the state file %s is damaged (%w): delete it to start from the beginning", f.path, err)
 	}
+	if kept.Mark == "" { // as after a doubt, which another option settles; the upload still keeps the erasures since
+		kept.Source = source
+	}
 	if kept.Source != source {
 		return state, fmt.Errorf("the state file %s belongs to another import, or its files have changed; that import read %q: repeat the first command, give another --state, "+
 			"or delete it to start from the beginning, which brings back the users in the input who were erased since", f.path, kept.Source)

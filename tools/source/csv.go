@@ -14,7 +14,7 @@ import (
 // recordBytesMax bounds a record, with all its columns.
 const recordBytesMax = record.BytesMax
 
-var errRecordTooLong = fmt.Errorf("a record has more than %d bytes: is a quote not closed?", recordBytesMax)
+var errRecordTooLong = fmt.Errorf("a record has more than %d bytes: close its open quote, or write fewer columns", recordBytesMax)
 
 // bounded reads so many bytes, and then fails.
 type bounded struct {

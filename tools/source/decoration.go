@@ -15,7 +15,7 @@ import (
 // slower checks.
 func isPlain(id string) bool {
 	allowed := &wordBytes
-	if strings.IndexByte(id, '@') > 0 {
+	if at := strings.IndexByte(id, '@'); at > 0 && at == strings.LastIndexByte(id, '@') {
 		allowed = &addressBytes
 	}
 	for i := range len(id) {
@@ -58,22 +58,27 @@ func isWrapped(title string) bool {
 
 var (
 	// A bullet, a comment or the number of an item; a link; a byte order mark that was read as Latin-1.
-	decorationBefore = regexp.MustCompile(`^(([-+*#–—]+|//|\d+[.):])\s|(?i:mailto|smtp|tel):|ï»¿)`)
+	decorationBefore = regexp.MustCompile(`^(([-+*#]+|//|\d+[.):])\s|(?i:mailto|smtp|tel):|ï»¿)`)
 	// A comment; a text that was cut short; the end of a line, as Excel, terminals and programs spell it out.
 	decorationAfter = regexp.MustCompile(`\s(#|//|--)|(\.\.\.|_x000[AD]_|\^M|\\r|\\n)$`)
 )
+
+// isBullet reports whether a character is a symbol or a punctuation mark beyond ASCII.
+func isBullet(r rune) bool { return r >= utf8.RuneSelf && (unicode.IsSymbol(r) || unicode.IsPunct(r)) }
 
 // isDecorated reports whether an ID has something around it. It allows for {3F2504E0-4F89}, (555) 010-0123 and base64.
 func isDecorated(id string) bool {
 	first, last := ends(id)
 	switch {
-	case isQuote(first), strings.ContainsRune("<[>•◦▪‣·", first):
+	case isQuote(first), strings.ContainsRune("<[>", first), isBullet(first) && strings.ContainsAny(id, lowerAndDigits):
+		return true
+	case strings.Contains(id, "  "), strings.Contains(id, ": "): // a second column, or a label
 		return true
 	case isQuote(last), strings.ContainsRune(">])…", last):
 		return true
 	case first == last && (first == '*' || first == '~'), first == '{' && strings.ContainsAny(id, `"'@`):
 		return true
-	case strings.IndexByte(id, '@') > 0 && strings.Contains(id, ".") && !isBareAddress(id, last):
+	case strings.IndexByte(id, '@') > 0 && strings.Contains(id, ".") && !isBareAddress(id):
 		return true
 	}
 	// The expressions are slow, and each of their alternatives needs one of these characters.
@@ -81,9 +86,14 @@ func isDecorated(id string) bool {
 }
 
 // isBareAddress reports whether nothing stands beside the email address in an ID, except a provider as in auth0|ann@example.com.
-func isBareAddress(id string, last rune) bool {
-	hasMore := strings.ContainsFunc(id, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`<>()[]",;?`, r) })
-	return !hasMore && (unicode.IsLetter(last) || unicode.IsDigit(last) || unicode.IsMark(last))
+func isBareAddress(id string) bool {
+	local, domain, _ := strings.Cut(id, "@")
+	isBeside := func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(`<>()[]",;:?`, r) }
+	isForeign := func(r rune) bool {
+		return !unicode.In(r, unicode.Letter, unicode.Digit, unicode.Mark) && !strings.ContainsRune(".-_", r)
+	}
+	return !strings.ContainsAny(local[:1], "#*-") && !strings.ContainsFunc(local, isBeside) &&
+		!strings.ContainsFunc(domain, isForeign) && strings.Trim(domain, ".-_") == domain
 }
 
 var tableFooter = regexp.MustCompile(`^\(?\d+ (rows?|records?)\b`)

@@ -39,7 +39,7 @@ type File struct {
 	AllRecords bool        // records are meant although they are hidden, say no, or differ in a status
 	Stream     bool        // the records come one by one, so only the first lines tell how they are written
 	Notes      *Notes      // shared by the files of an import; nil: no [Found] has a note, and no record is compared with earlier ones
-	OptOuts    bool        // the segment holds those who have left, so a record that says no is meant
+	OptOuts    []string    // the titles of segments that hold those who have left, for which a record that says no is meant
 	Values
 
 	// At most one of these is set.

@@ -86,7 +86,7 @@ func (f *File) name(found *Found, r *rawRecord, what role, written string, isTex
 	isExact := r.isExact[what]
 	if r.mayHaveApostrophe {
 		name := csvsafe.FromPlain(text)
-		isExact = name != text && !strings.HasSuffix(name, "'") // '+4915100' is in quotes
+		isExact = name != text && !strings.ContainsAny(name[len(name)-1:], "'>") // not '+4915100' or '@Ann <ann@example.com>
 		text = name
 	}
 	if !f.Verbatim && !isExact && text != "" {
@@ -100,6 +100,8 @@ func (f *File) doubtName(what role, text string, isText bool) string {
 	switch {
 	case !isText && noValue(text):
 		return fmt.Sprintf("its %s is %s, which stands for no value: use --verbatim if it is a real name", what, text)
+	case !utf8.ValidString(text):
+		return problemNotUTF8
 	case !isASCII(text) && strings.ContainsFunc(text, isStray):
 		return fmt.Sprintf("its %s %+.130q has an invisible character within it, so it differs from the name that it looks like: correct the file, or say --verbatim", what, text)
 	case !isText && text[0] == '\'':

@@ -33,6 +33,7 @@ func TestWhichNamesAreDoubts(t *testing.T) {
 	}
 	for _, id := range []string{
 		"Ann <ann@example.com>", "mailto:ann@example.com", "ann@example.com;", "ann@example.com.", "Ann@example.com", "ann@example.com?subject=x",
+		"● u1", "→ 1002", "ID: 1002", "1001  Ann", "00123    00124", "#ann@example.com", "sip:ann@example.com", "ann@example.com|bob@example.com", "ann@example.com=20",
 		"100.234", "1,234,567", "1 234", "100234,00", `="007"`, "- u1", "u1 (Ann)", "|---|", "─────", "(2 rows)", "2 rows selected.", "Total", "guest", "email",
 	} {
 		if isRead(id, "s", false) || !isRead(id, "s", true) {

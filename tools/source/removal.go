@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -93,6 +94,11 @@ func (f *File) removesAll() bool { return f.removed || f.Remove || f.IDsOnly }
 func (f *File) removes(r *rawRecord) bool {
 	remove, _ := f.removal(r.texts[roleRemove])
 	return remove || f.removesAll()
+}
+
+// leaves reports whether a record ends its memberships, or is an opt-out.
+func (f *File) leaves(r *rawRecord) bool {
+	return f.removes(r) || !r.listed && slices.Contains(f.OptOuts, cmp.Or(f.Segment, trim(r.texts[roleSegment])))
 }
 
 // removal reads a cell in the column of the removal.

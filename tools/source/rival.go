@@ -1,9 +1,12 @@
 package source
 
 import (
+	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+
+	"headcount/internal/shell"
 )
 
 // The names, as [plainName] has them, of columns that may hold the user beside a column "id", and the words that only end like one.
@@ -39,8 +42,9 @@ func mayNameUser(column string) bool {
 	return namesUser.MatchString(name) && !namesNoID.MatchString(name) && !namesGroup.MatchString(name)
 }
 
-func (f *File) doubtRival(r *rawRecord, taken, rival string) {
-	r.doubtFile("the column %.100q would be taken for the user, but the user may be in %.100q: name the user's column with %s", taken, rival, f.columnsUsage())
+func (r *rawRecord) doubtRival(taken, rival string) {
+	r.doubtFile("the column %.100q would be taken for the user, but the user may be in %.100q: say --columns %s or --columns %s",
+		taken, rival, shell.Quote(fmt.Sprintf("%.100s", taken)), shell.Quote(fmt.Sprintf("%.100s", rival)))
 }
 
 var anAddress = regexp.MustCompile(`^[^@\s]+@[^@\s]+\.[^@\s]+$`)

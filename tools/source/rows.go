@@ -22,7 +22,8 @@ type namedRows struct {
 	isCSV  bool
 	file   *File
 	sieve  sieve
-	needed int // fields of a row, up to the last that is read
+	begun  bool // a row below the header was read
+	needed int  // fields of a row, up to the last that is read
 }
 
 // table opens a file of rows: it finds its delimiter, its header and its style of escapes.
@@ -124,6 +125,8 @@ func (t *namedRows) next(r *rawRecord) error {
 	}
 	r.line, r.problem, r.inTable, r.mayHaveApostrophe = from.line, from.problem, true, t.isCSV
 	fields := withoutSurplus(from.fields, len(t.names))
+	isFirst := !t.begun
+	t.begun = t.begun || !from.empty()
 	if t.marked {
 		t.unmark(r, fields)
 	}
@@ -141,7 +144,7 @@ func (t *namedRows) next(r *rawRecord) error {
 		r.empty = true
 		t.file.Notes.tell("skipped line %d, which repeats the header", r.line)
 		return nil
-	case !t.file.Verbatim && isRuler(fields): // the delimiters of a drawn table may be parts of names too
+	case isFirst && !t.file.Verbatim && isRuler(fields): // the delimiters of a drawn table may be parts of names too
 		r.doubtFile("it is the ruler of a table that was drawn for reading: save the table as CSV, as with psql --csv, or say --verbatim if the line is an ID")
 		return nil
 	case !from.plain && swallows(fields, t.at, len(t.names)):

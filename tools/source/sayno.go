@@ -97,6 +97,7 @@ func (f *File) doubtNo(r *rawRecord, column, value string) {
 	case aTime.MatchString(value), f.isPastTime(value):
 		removeIf, where = column, column+"="
 	}
-	r.doubtFile("the column %q says %q, and the user would be added all the same: end such memberships with --remove-if %s or leave the records out with --where %s or say --all-records if you mean all",
-		column, value, shell.Quote(removeIf), shell.Quote(where))
+	r.doubtFile("the column %q says %q, and the user would be added all the same: if the segment lists those who have left, say --all-records; "+
+		"if not, leave such records out with --where %s or end their memberships with --remove-if %s",
+		column, value, shell.Quote(where), shell.Quote(removeIf))
 }

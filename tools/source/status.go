@@ -112,7 +112,7 @@ type firstValue struct {
 // doubtStatus doubts a record whose status says that it is not meant. Unless something else chooses the records, it also doubts
 // one whose status differs from the first of its column, in any file.
 func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
-	isChosen := c.tested() || f.RemoveIf != nil
+	isChosen := c.tested() || !f.removesAll() && f.removes(r) // a mark chooses the removals among additions
 	first, seen := f.Notes.statuses[c.name]
 	if seen && value == first.text {
 		return

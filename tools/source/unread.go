@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"headcount/internal/record"
@@ -69,6 +70,7 @@ const (
 	// Reading a time takes as long as reading a record, so a long column with an ordinary name is sampled.
 	timesLookedAll   = 10_000
 	timesLookedEvery = 16
+	wordsLookedMax   = 100 // values that are no times, before a column is taken to have none
 )
 
 // doubtUnread doubts a value that may be the expiry of its record. It stops watching a column that holds no times.
@@ -84,7 +86,12 @@ func (f *File) doubtUnread(r *rawRecord, c *sieveColumn, value string) {
 			return
 		}
 		at, isTime := f.timeOf(value)
-		if isEnd = isTime && time.Until(at) > aheadMin; !isTime {
+		isEnd = isTime && time.Until(at) > aheadMin
+		if isTime {
+			break
+		}
+		// Words such as "never" stand among dates, but among other numbers some look like times by chance.
+		if c.words++; c.words == wordsLookedMax || isDecimal(value) && value != "0" {
 			c.end = endNever
 		}
 	}
@@ -103,6 +110,9 @@ func columnsWithEnd(c *sieveColumn) string {
 // timeOf reads a value that may be a time, in seconds or milliseconds if it is a number. Of a date that may begin with the day
 // or the month, it returns the earlier reading.
 func (f *File) timeOf(value string) (at time.Time, isTime bool) {
+	if !strings.ContainsAny(value, "0123456789") {
+		return at, false
+	}
 	if number, err := strconv.ParseFloat(value, 64); err == nil {
 		if number >= 1e12 {
 			number /= 1000

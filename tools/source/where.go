@@ -51,7 +51,7 @@ type sieveColumn struct {
 	isNamed       bool                     // its name suggests what it is watched for
 	isMark        bool                     // see [marksRecords]
 	end           endKind
-	times         int  // values that it has had while it may be the expiry
+	times, words  int  // all values that it has had while it may be the expiry, and those that are no times
 	mayBeUser     bool // if it holds an address, and the ID is none
 	looked        int  // for an address, at so many values
 }
@@ -150,9 +150,9 @@ func (s sieve) sift(r *rawRecord, width int, cell func(at int) string) {
 		return
 	}
 	if s.rival != "" {
-		s.file.doubtRival(r, s.idName, s.rival)
+		r.doubtRival(s.idName, s.rival)
 	}
-	leaves := s.file.OptOuts || s.file.removes(r)
+	leaves := s.file.leaves(r)
 	for i := 0; i < len(s.columns) && s.columns[i].at < width+absentWatchedMax; i++ {
 		if c := &s.columns[i]; c.isWatched() {
 			s.watch(r, c, valueOf(cell(c.at)), leaves)
@@ -178,7 +178,7 @@ func (s sieve) watch(r *rawRecord, c *sieveColumn, value string, leaves bool) {
 	}
 	if c.mayBeUser {
 		if id := r.texts[roleID]; id != "" && !strings.Contains(id, "@") && isAddress(value) {
-			f.doubtRival(r, s.idName, c.name)
+			r.doubtRival(s.idName, c.name)
 		}
 		c.looked++
 		c.mayBeUser = c.looked < addressesLookedMax

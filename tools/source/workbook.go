@@ -137,7 +137,7 @@ func (s sheetRecords) next(r *rawRecord) error {
 	if s.sheet.Hidden() {
 		s.file.doubtChoice(r, "it is hidden or filtered out")
 	}
-	if s.refusal != "" && !s.file.OptOuts && !s.file.removes(r) {
+	if s.refusal != "" && !s.file.leaves(r) {
 		s.file.doubtChoice(r, "a cell beside the table says %.40q, in a column that needs a name", s.refusal)
 	}
 	for what, at := range s.table.at {
