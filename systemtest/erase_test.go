@@ -193,7 +193,7 @@ func TestAProtectedSegmentKeepsItsMembers(t *testing.T) {
 	list := harness.WriteInput(t, "list.csv", "id\nzed\n")
 	s.run("set", "write.protected_segments", "[optout, 'a, b']").Want(t, 0, `"a, b" has no members`)
 	for i, line := range []string{
-		"empty optout", "replace optout buyers", "replace buyers optout", "saved sync only-buyers --to optout", "import --replace --segment optout --expires-in never " + list,
+		"empty optout", "replace optout buyers", "replace buyers optout --yes", "saved sync only-buyers --to optout", "import --replace --segment optout --expires-in never " + list,
 	} {
 		s.run("saved", "put", "only-buyers", "buyers").Want(t, 0, "")
 		harness.Command(t, append(strings.Fields(line), "--url", s.Nodes[i%3].Base)...).Want(t, 1, `"optout" is protected`)
