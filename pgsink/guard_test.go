@@ -1,6 +1,7 @@
 package pgsink
 
 import (
+	"errors"
 	neturl "net/url"
 	"strings"
 	"testing"
@@ -10,6 +11,7 @@ import (
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
 	"headcount/pg/feed"
+	"headcount/pg/pglayout"
 	"headcount/pgsink/internal/database"
 	"headcount/pgsink/internal/migrate"
 )
@@ -152,5 +154,27 @@ func TestPoliciesMayRestrictATriggerButNoErasure(t *testing.T) {
 	pgtest.Eventually(t, "the erasure", outbox.IsDrained)
 	if left := usersTable(t, url); len(left) > 0 {
 		t.Errorf("the table has %v", left)
+	}
+}
+
+// A session that takes no new lock sees the version that another's migration has committed, but keeps its cache of names.
+func TestAMigrationOfAnotherSessionIsNoDump(t *testing.T) {
+	url := pgtest.NewDatabase(t)
+	pgtest.Exec(t, url, `CREATE TABLE headcount_schema (version int PRIMARY KEY)`)
+	session := pgtest.Connect(t, url)
+	guard := func() error {
+		_, err := session.Exec(t.Context(), `EXECUTE guard`)
+		return err
+	}
+	statements := strings.Split(pglayout.Guard(nil), ";")
+	if _, err := session.Exec(t.Context(), `BEGIN; SELECT to_regclass('users'); PREPARE guard AS `+statements[len(statements)-1]); err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(guard(), guard()); err != nil {
+		t.Fatal(err)
+	}
+	pgtest.Exec(t, url, `CREATE TABLE users (id text PRIMARY KEY); INSERT INTO headcount_schema VALUES (1)`)
+	if err := guard(); err != nil {
+		t.Error(err)
 	}
 }

@@ -23,12 +23,16 @@ const SQLTables = `(VALUES ('headcount_schema', 0), ('users', 1), ('headcount_cu
 
 // A dump creates all tables, loads them, and only then adds their keys. So a database is whole if every table of its
 // version has a key. Reading headcount_schema locks it, and thus keeps a restore from beginning before the transaction ends.
+//
+// to_regclass answers from a cache, which may not yet have the table of a migration whose version the statement already sees.
 var sqlRequireKeys = `SELECT ` + pgurl.Raise(stateHalfLoaded, `'the table ' || name
     || ' or its primary key is missing, as while a dump is being loaded: Headcount leaves the database alone until it is whole'`) + `
 FROM ` + SQLTables + `
 WHERE since <= (SELECT coalesce(max(version), 0) FROM headcount_schema)
   AND (SELECT true FROM pg_index WHERE indrelid = relation AND indisunique LIMIT 1) IS NULL
-  AND (SELECT relkind FROM pg_class WHERE oid = relation) IS DISTINCT FROM 'v'`
+  AND (SELECT relkind FROM pg_class WHERE oid = relation) IS DISTINCT FROM 'v'
+  AND (relation IS NOT NULL OR (SELECT true FROM pg_class WHERE relname = name::name
+    AND relnamespace = (SELECT relnamespace FROM pg_class WHERE oid = 'headcount_schema'::regclass)) IS NULL)`
 
 var (
 	sqlRaiseForeign = `SELECT ` + pgurl.Raise(stateForeign,
