@@ -11,7 +11,7 @@ import (
 // What mail programs, spreadsheets, editors and terminals put around a name. The rules only refuse, and never repair: they
 // cannot know which form the cluster has.
 
-// isPlain reports whether an ID is a word, a number, a UUID or an address in lower case, all in ASCII. Most IDs are, and skip the
+// isPlain reports whether a name is a word, a number, a UUID or an address in lower case, all in ASCII. Most names are, and skip the
 // slower checks.
 func isPlain(id string) bool {
 	allowed := &wordBytes

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"crypto/md5"
 	"crypto/sha1"
 	"crypto/sha256"
@@ -97,9 +98,12 @@ func (f *File) name(found *Found, r *rawRecord, what role, written string, isTex
 
 // doubtName returns why a text may not be the name that is meant, or "".
 func (f *File) doubtName(what role, text string, isText bool) string {
-	switch {
+	switch plain := isPlain(text); {
 	case !isText && noValue(text):
 		return fmt.Sprintf("its %s is %s, which stands for no value: use --verbatim if it is a real name", what, text)
+	case plain && what == roleID:
+		return doubtWord(text)
+	case plain && text != "undefined":
 	case !utf8.ValidString(text):
 		return problemNotUTF8
 	case !isASCII(text) && strings.ContainsFunc(text, isStray):
@@ -107,7 +111,7 @@ func (f *File) doubtName(what role, text string, isText bool) string {
 	case !isText && text[0] == '\'':
 		return fmt.Sprintf("its %s begins with an apostrophe: if the file was exported for spreadsheets, rename the ID column back to 'id (with the apostrophe); if it is part of the name, say --verbatim", what)
 	case what == roleID:
-		return f.doubtID(text)
+		return cmp.Or(doubtWord(text), f.doubtForm(text))
 	case text == "undefined", text == "[object Object]":
 		return "its segment is a placeholder that programs write for a missing value: use --verbatim if it is a real title"
 	case isWrapped(text):
@@ -125,16 +129,23 @@ func isASCII(text string) bool {
 	return true
 }
 
-// doubtID returns why a text may not be the ID of one user, or "".
-func (f *File) doubtID(id string) string {
-	const orVerbatim = ", or say --verbatim if the cluster has the ID in this form"
+// doubtWord returns why an ID may be nobody's, or "".
+func doubtWord(id string) string {
 	switch {
 	case placeholders[id], noValue(id):
 		return "its ID is a placeholder that stands for no user, or the hash of one: leave such records out with --where, or say --verbatim if it is a real ID"
-	case !strings.ContainsAny(id, "0123456789@") && mayNameIDs(id):
+	case !strings.ContainsFunc(id, isDigitOrAt) && mayNameIDs(id):
 		return "its ID looks like the name of a column: if this line names the columns, leave out --header or delete the lines above it; if it is an ID, say --verbatim"
-	case isPlain(id):
-		return ""
+	}
+	return ""
+}
+
+func isDigitOrAt(r rune) bool { return r >= '0' && r <= '9' || r == '@' }
+
+// doubtForm returns why an ID that is not plain may not be that of one user, or "".
+func (f *File) doubtForm(id string) string {
+	const orVerbatim = ", or say --verbatim if the cluster has the ID in this form"
+	switch {
 	case isTableLine(id):
 		return "its ID looks like a line that a program adds to a table: save the table as CSV, as with psql --csv" + orVerbatim
 	case isGrouped(id):
