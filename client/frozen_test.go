@@ -90,7 +90,7 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 func TestNoCallIsDefeatedByAFrozenNode(t *testing.T) {
 	testenv.Timed(t)
 	repeatable := []string{"Put", "PutAll", "Replace", "BeginUpload"}
-	others := []string{"Write", "WriteAll", "WriteHeld", "Delete", "Erase", "EraseAll", "Suppress", "Unsuppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "Split", "Dismiss", "Resync", "PlanResync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
+	others := []string{"Write", "WriteAll", "WriteHeld", "Delete", "Erase", "EraseAll", "Suppress", "Unsuppress", "Empty", "Join", "Leave", "Drain", "Undrain", "Set", "SetDroppingHistory", "Split", "Dismiss", "Resync", "PlanResync", "SaveAudience", "DeleteAudience", "Watch", "Unwatch"}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	for method := range reflect.TypeFor[*client.Client]().Methods() {
