@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"headcount/internal/config"
 	"headcount/internal/wait"
 	"headcount/pg/feed"
 )
@@ -25,21 +26,27 @@ const pruneEvery = time.Minute
 var errCopyBehind = errors.New("PostgreSQL still lacks writes from before the webhook was added")
 
 // Wanted returns what the configured webhooks ask for.
-func (s *Set) Wanted() feed.Subscriptions {
+func (s *Set) Wanted() feed.Subscriptions { return subscriptionsOf(s.hooks()) }
+
+func subscriptionsOf(hooks []config.Webhook) feed.Subscriptions {
 	all := feed.Subscriptions{}
-	for _, hook := range s.hooks() {
+	for _, hook := range hooks {
 		all[hook.Name] = hook.Segments
 	}
 	return all
 }
 
 // prune ends the subscriptions of the webhooks that are removed, until ctx ends. A name that is used again is thus a new webhook.
-func (s *Set) prune(ctx context.Context) {
+// kept returns those that stay, or nil while that is not known.
+func (s *Set) prune(ctx context.Context, kept func() *feed.Subscriptions) {
 	var pruned feed.Subscriptions
 	var due time.Time
 	pauses := newBackoff()
 	wait.Every(ctx, time.Second, func() {
-		facts, wanted := s.feed.Facts(), s.Wanted()
+		if kept() == nil {
+			return
+		}
+		facts, wanted := s.feed.Facts(), *kept()
 		changed := pruned == nil || !maps.EqualFunc(pruned, wanted, slices.Equal)
 		if facts.WebhooksHeld || !changed && (len(facts.Watches) == 0 || time.Now().Before(due)) {
 			return

@@ -13,6 +13,7 @@ import (
 	"reflect"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"headcount/internal/config"
@@ -55,16 +56,22 @@ func New(f Feed, hooks func() []config.Webhook, logger *slog.Logger) *Set {
 func (s *Set) Send(ctx context.Context) {
 	var pruning sync.WaitGroup
 	defer wait.For(&pruning)
-	pruning.Go(func() { s.prune(ctx) })
+	var kept atomic.Pointer[feed.Subscriptions]
+	pruning.Go(func() { s.prune(ctx, kept.Load) })
 	running := make(map[string]*sender)
 	wait.Every(ctx, time.Second, func() {
-		hooks := s.released()
+		hooks := s.hooks()
+		wanted := subscriptionsOf(hooks)
+		if s.feed.Facts().WebhooksHeld {
+			hooks = nil
+		}
 		for name, old := range running {
 			if !slices.ContainsFunc(hooks, func(hook config.Webhook) bool { return reflect.DeepEqual(hook, old.hook) }) {
 				old.stop()
 				delete(running, name)
 			}
 		}
+		kept.Store(&wanted) // only now, because a sender that has lost its subscription sends a reset, and subscribes again
 		for _, hook := range hooks {
 			if running[hook.Name] == nil {
 				running[hook.Name] = s.start(ctx, hook)
