@@ -112,16 +112,22 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 }
 
 // TestSegmentsChangeOnceThroughFailures: a third of all transactions fails, and what is done of an
-// entry is not done again.
+// entry is not done again. Between two failures, 0 to 4 transactions succeed, in turn. A step needs several in a row, and a job
+// rests longer with each failure, so failures at random could hold it up for minutes.
 func TestSegmentsChangeOnceThroughFailures(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	url := pgtest.NewDatabase(t)
 	mustMigrate(t, url)
 	pgtest.Exec(t, url, `
+CREATE SEQUENCE transactions;
 CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-    IF random() < 0.33 THEN
+    IF current_setting('test.counted', true) = 'yes' THEN
+        RETURN NEW;
+    END IF;
+    PERFORM set_config('test.counted', 'yes', true);
+    IF nextval('transactions') % 15 IN (0, 1, 3, 6, 10) THEN
         RAISE EXCEPTION 'no space' USING ERRCODE = '53100';
     END IF;
     RETURN NEW;
