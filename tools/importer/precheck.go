@@ -48,10 +48,5 @@ func (m *importer) keepPipes(ctx context.Context, files *source.Files) error {
 func (m *importer) readAhead(ctx context.Context, files *source.Files) error {
 	m.show(m.newBar(ctx, "checking"), nil)
 	defer m.hideBar()
-	read := 0
-	return files.Check(ctx, func() {
-		if read++; read%importRecordsMax == 0 {
-			m.advance(importRecordsMax)
-		}
-	})
+	return files.Check(ctx, m.advance)
 }

@@ -1,10 +1,6 @@
 package source
 
-import (
-	"context"
-	"fmt"
-	"io"
-)
+import "fmt"
 
 // A doubt is a reason to think that the input does not mean what is read from it. There are two kinds, and no warning:
 //
@@ -25,23 +21,4 @@ func (f *File) doubtChoice(r *rawRecord, format string, args ...any) {
 	if !f.AllRecords {
 		r.doubtFile(format+": choose the records with --where, or say --all-records if you mean all", args...)
 	}
-}
-
-// KeepPipes copies what the pipes give to temporary files, so that it can be read twice.
-func (f *Files) KeepPipes(ctx context.Context) error {
-	added, err := f.set.KeepPipes(func(pipe io.Reader) io.Reader { return untilDone(ctx, pipe) })
-	f.size += added
-	return err
-}
-
-// Check reads all files, and returns the error that [Files.Read] would meet. It calls advance for each membership. The
-// input must have no pipe: see [Files.KeepPipes].
-func (f *Files) Check(ctx context.Context, advance func()) error {
-	like := f.like
-	defer func() { f.like, f.unwanted = like, 0 }()
-	f.like.Notes, f.like.labelled = new(Notes), true
-	return f.Read(ctx, "", func(Found) error {
-		advance()
-		return nil
-	})
 }

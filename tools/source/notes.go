@@ -14,6 +14,7 @@ type Notes struct {
 	told   map[string]bool   // by the format: see [Notes.tell]
 	traits map[string]traits // see [Notes.traitsOf]
 
+	// What doubts know of earlier records. [Notes.join] must allow for each.
 	statuses  map[string]firstValue // by column: see [File.doubtStatus]
 	marks     marks
 	orders    orders
@@ -27,6 +28,26 @@ type Notes struct {
 
 // namesKeptMax bounds what [Notes] remembers of columns, since the objects of a file may have any number of fields.
 const namesKeptMax = 1_000
+
+// join adds what is known of a file that was read by itself, and reports whether it is certain to raise no doubt beside the
+// others, in any order. It leaves out marks and orders, so it is not for files with [File.RemoveIf] or [File.OrderBy].
+func (n *Notes) join(other *Notes) bool {
+	for title := range other.spellings.seen {
+		if n.spellings.add(title) != nil {
+			return false
+		}
+	}
+	if n.statuses == nil {
+		n.statuses = map[string]firstValue{}
+	}
+	for name, value := range other.statuses {
+		if first, seen := n.statuses[name]; seen && first.class != value.class {
+			return false
+		}
+		n.statuses[name] = value
+	}
+	return len(n.spellings.seen) < titlesKeptMax && len(n.statuses) < namesKeptMax // beyond, the order decides what is compared
+}
 
 // column is a name that was taken for a role.
 type column struct {
