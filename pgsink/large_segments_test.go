@@ -111,9 +111,9 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 	}
 }
 
-// TestSegmentsChangeOnceThroughFailures: a third of all transactions fails, and what is done of an
-// entry is not done again. Between two failures, 0 to 4 transactions succeed, in turn. A step needs several in a row, and a job
-// rests longer with each failure, so failures at random could hold it up for minutes.
+// TestSegmentsChangeOnceThroughFailures: a third of all transactions fails, and what is done of an entry is not done again.
+// Between two failures, 0 to 4 transactions succeed, in turn, so a step may need at most 4 in a row. Failures at random could
+// hold a step up for minutes, because a job backs off further with each.
 func TestSegmentsChangeOnceThroughFailures(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

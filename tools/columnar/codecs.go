@@ -56,7 +56,7 @@ func decompress(into *buffer, codec format.CompressionCodec, stored []byte, size
 }
 
 var zstdDecoder = sync.OnceValues(func() (*zstd.Decoder, error) {
-	return zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecodeAllCapLimit(true))
+	return zstd.NewReader(nil, zstd.WithDecodeAllCapLimit(true))
 })
 
 func fromZstd(data, stored []byte) (int, error) {

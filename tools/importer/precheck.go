@@ -48,5 +48,5 @@ func (m *importer) keepPipes(ctx context.Context, files *source.Files) error {
 func (m *importer) readAhead(ctx context.Context, files *source.Files) error {
 	m.show(m.newBar(ctx, "checking"), nil)
 	defer m.hideBar()
-	return files.Check(ctx, m.advance)
+	return files.Check(ctx, func() { m.advance(0) }) // the bar shows bytes
 }

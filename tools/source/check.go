@@ -8,8 +8,6 @@ import (
 	"sync"
 
 	"golang.org/x/sync/errgroup"
-
-	"headcount/tools/parts"
 )
 
 const (
@@ -24,72 +22,91 @@ func (f *Files) KeepPipes(ctx context.Context) error {
 	return err
 }
 
-// Check reads all files, and returns the error that [Files.Read] would meet. Now and then it calls advance with the number of
-// memberships since the last call, from one goroutine at a time. The input must have no pipe: see [Files.KeepPipes].
-func (f *Files) Check(ctx context.Context, advance func(memberships int)) error {
-	if f.passesInParallel(ctx, advance) {
+// Check reads all files, and returns the error that [Files.Read] would meet. Now and then it calls advanced, from one goroutine
+// at a time, which may call [ProgressOf]. The input must have no pipe: see [Files.KeepPipes].
+func (f *Files) Check(ctx context.Context, advanced func()) error {
+	if f.passesInParallel(ctx, advanced) {
 		return nil
 	}
 	like := f.like
 	defer func() { f.like, f.unwanted = like, 0 }()
 	f.like.Notes, f.like.labelled = new(Notes), true
+	return f.Read(ctx, "", everyStep(advanced))
+}
+
+// everyStep returns a function that drops memberships, and calls do after every checkStep of them.
+func everyStep(do func()) func(Found) error {
 	read := 0
-	return f.Read(ctx, "", func(Found) error {
+	return func(Found) error {
 		if read++; read%checkStep == 0 {
-			advance(checkStep)
+			do()
 		}
 		return nil
-	})
+	}
+}
+
+// passesInParallel reads each file by itself, and reports whether that rules out an error. If not, only reading them in order
+// tells whether there is one, and which comes first.
+func (f *Files) passesInParallel(ctx context.Context, advanced func()) bool {
+	workers := min(len(f.set.Parts), runtime.GOMAXPROCS(0), checksAtOnce)
+	canJoin := f.like.OrderBy == "" && f.like.RemoveIf == nil // see [Notes.join]
+	if workers == 1 || !canJoin {
+		return false
+	}
+	c := &parallelCheck{files: f, advanced: advanced}
+	checks, ctx := errgroup.WithContext(ctx)
+	checks.SetLimit(workers)
+	for i := range f.set.Parts {
+		checks.Go(func() error { return c.checkPart(ctx, i) })
+	}
+	return checks.Wait() == nil && c.empty < len(f.set.Parts) // Read fails if all files are empty
+}
+
+// parallelCheck is what the goroutines of a check share.
+type parallelCheck struct {
+	files    *Files
+	advanced func()
+
+	mu    sync.Mutex // also for the progress of files
+	notes Notes      // of the files that have ended
+	empty int        // files
 }
 
 var errNotesDiffer = errors.New("the files may raise a doubt together")
 
-// passesInParallel reads each file by itself, and reports whether that rules out an error. If not, only reading them in order
-// tells whether there is one, and which comes first.
-func (f *Files) passesInParallel(ctx context.Context, advance func(memberships int)) bool {
-	if len(f.set.Parts) == 1 || f.like.OrderBy != "" || f.like.RemoveIf != nil { // see [Notes.join]
-		return false
+// checkPart reads a file as if it were the first.
+func (c *parallelCheck) checkPart(ctx context.Context, number int) error {
+	if err := ctx.Err(); err != nil {
+		return err
 	}
-	var mu sync.Mutex
-	var all Notes
-	finished, total := 0, 0
-	checks, ctx := errgroup.WithContext(ctx)
-	checks.SetLimit(min(runtime.GOMAXPROCS(0), checksAtOnce))
-	for _, part := range f.set.Parts {
-		checks.Go(func() error {
-			notes, memberships, err := f.checkAlone(ctx, part)
-			if err != nil {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if !all.join(notes) {
-				return errNotesDiffer
-			}
-			f.part = finished
-			f.position.Add(part.Size)
-			finished++
-			total += memberships
-			advance(memberships)
-			return nil
-		})
+	part := c.files.set.Parts[number]
+	alone := &Files{like: c.files.like, set: c.files.set}
+	alone.like.Notes, alone.like.labelled = new(Notes), true
+	var reported int64
+	report := func(position int64) {
+		c.advance(number, position-reported)
+		reported = position
 	}
-	return checks.Wait() == nil && total > 0 // that all files are empty is an error
+	err := alone.readPart(ctx, part, "", everyStep(func() { report(alone.position.Load()) }))
+	report(part.Size)
+
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if errors.Is(err, ErrEmptyFile) {
+		c.empty++
+	} else if err != nil {
+		return err
+	}
+	if !c.notes.join(alone.like.Notes) {
+		return errNotesDiffer
+	}
+	return nil
 }
 
-// checkAlone reads a file as if it were the first.
-func (f *Files) checkAlone(ctx context.Context, part parts.Part) (notes *Notes, memberships int, err error) {
-	if err := ctx.Err(); err != nil {
-		return nil, 0, err
-	}
-	alone := &Files{like: f.like, set: f.set}
-	alone.like.Notes, alone.like.labelled = new(Notes), true
-	err = alone.readPart(ctx, part, "", func(Found) error {
-		memberships++
-		return nil
-	})
-	if errors.Is(err, ErrEmptyFile) {
-		err = nil
-	}
-	return alone.like.Notes, memberships, err
+func (c *parallelCheck) advance(part int, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.files.part = max(c.files.part, part)
+	c.files.position.Add(bytes)
+	c.advanced()
 }

@@ -3,6 +3,7 @@ package source_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -70,11 +71,42 @@ func TestACheckComparesTitlesInOrderWhereThereAreTooMany(t *testing.T) {
 	}
 }
 
+func TestACheckOfAllFormatsShowsItsProgressAndLeavesTheReadingAlone(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2))
+	const rows = 10_000 // so each file shows progress before its end
+	table := requests{{"user_id", "segment"}}
+	for i := range rows {
+		table = append(table, []string{fmt.Sprint("u", i), "news"})
+	}
+	folder := tree{}
+	for format, write := range requestFormats {
+		folder[format] = write(t, table)
+	}
+	tree{"in.zip": folder.zipped(t)}.enter(t)
+	like := withEnd
+	like.Notes = new(source.Notes)
+	files, err := source.OpenFiles(t.Context(), []string{"in.zip"}, like)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer files.Close()
+
+	var shown []int64
+	err = files.Check(t.Context(), func() { shown = append(shown, source.ProgressOf(files).Read) })
+	if size := source.ProgressOf(files).Size; err != nil || len(shown) < 2*len(folder) || shown[len(shown)-1] != size {
+		t.Errorf("of %d bytes, the check showed %d: %v", size, shown, err)
+	}
+	err = files.Read(t.Context(), "", func(source.Found) error { return nil })
+	if got := source.ProgressOf(files).Records; err != nil || got != int64(rows*len(folder)) {
+		t.Errorf("%d records were read afterwards: %v", got, err)
+	}
+}
+
 func checkFiles(t *testing.T, like source.File, path string) error {
 	files, err := source.OpenFiles(t.Context(), []string{path}, like)
 	if err != nil {
 		return err
 	}
 	defer files.Close()
-	return files.Check(t.Context(), func(int) {})
+	return files.Check(t.Context(), func() {})
 }

@@ -30,7 +30,8 @@ type Notes struct {
 const namesKeptMax = 1_000
 
 // join adds what is known of a file that was read by itself, and reports whether it is certain to raise no doubt beside the
-// others, in any order. It leaves out marks and orders, so it is not for files with [File.RemoveIf] or [File.OrderBy].
+// others, in any order. It leaves out marks and orders, so it is not for files with [File.RemoveIf] or [File.OrderBy]. It can leave
+// out fieldsFound, without which a file is only judged more strictly.
 func (n *Notes) join(other *Notes) bool {
 	for title := range other.spellings.seen {
 		if n.spellings.add(title) != nil {
