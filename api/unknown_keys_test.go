@@ -60,7 +60,7 @@ func TestARowThatIsMarkedAsDeletedIsNotAdded(t *testing.T) {
 	s := serve(t, town, Options{})
 	record := func(fields string) string { return `{"ID":"u1",` + fields + `,"segment":"s","expiresIn":60}` }
 	for _, mark := range []string{
-		`"__deleted":"true"`, `"_fivetran_deleted":true`, `"isDeleted":1`, `"DELETED_FLAG":"Y"`, `"delete":true`, `"run_deleted":true`,
+		`"__deleted":"true"`, `"_fivetran_deleted":true`, `"isDeleted":1`, `"DELETED_FLAG":"Y"`, `"delete":true`, `"run_deleted":true`, `"deleted":-1`,
 		`"_ab_cdc_deleted_at":"2027-01-02T03:04:05Z"`, `"_sdc_deleted_at":1790000000000`, `"__deleted":true,"remove":false`,
 		`"op":"d"`, `"__op":"\u0064"`, `"Op":"D"`, `"_change_type":"delete"`, `"METADATA$ACTION":"DELETE"`, `"__$operation":1`,
 	} {
@@ -80,7 +80,7 @@ func TestARowThatIsMarkedAsDeletedIsNotAdded(t *testing.T) {
 	}
 	for _, fields := range []string{
 		`"__deleted":"false"`, `"_fivetran_deleted":false`, `"is_deleted":0`, `"deleted":0.0`, `"_ab_cdc_deleted_at":null`, `"deleted_at":""`,
-		`"deleted_at":"0001-01-01T00:00:00Z"`, `"deleted_at":"9999-12-31"`, `"deleted_at":"\\N"`, `"deleted":[]`,
+		`"deleted_at":"0001-01-01T00:00:00Z"`, `"deleted_at":"9999-12-31"`, `"deleted_at":"\\N"`, `"deleted_at":-1`, `"deleted":[]`,
 		`"not_deleted":true`, `"isUndeleted":true`,
 		`"op":"u"`, `"__$operation":2`, `"operation":1`, `"shop":"d"`, `"developer":"D"`, `"can_delete":true`, `"action":"delete"`, `"_":true`,
 	} {

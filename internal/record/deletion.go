@@ -12,7 +12,8 @@ type Mark uint8
 // The kinds of marks.
 const (
 	NoMark        Mark = iota
-	MarkDeleted        // true, or the time of the deletion: Debezium, Fivetran, Airbyte, Stitch
+	MarkDeleted        // true, or the time of the deletion: Debezium, Fivetran
+	MarkDeletedAt      // the same, under the name of a time: Airbyte, Stitch
 	MarkOperation      // a word such as d or DELETE: Debezium, DMS, Qlik, Delta Lake, MongoDB, Snowflake
 	MarkCode           // 1 for a deletion: SQL Server
 )
@@ -32,7 +33,8 @@ var markNames = func() (byEnd [256][]markName) {
 			byEnd[end] = append(byEnd[end], markName{letters, whole, mark})
 		}
 	}
-	add(MarkDeleted, false, "deleted", "deletedat", "deletedon", "deleteddate", "deletedtime", "deletedtimestamp", "deletedflag")
+	add(MarkDeletedAt, false, "deletedat", "deletedon", "deleteddate", "deletedtime", "deletedtimestamp")
+	add(MarkDeleted, false, "deleted", "deletedflag")
 	add(MarkDeleted, true, "delete", "isdelete", "remove", "removed", "isremoved")
 	add(MarkOperation, false, "operation", "operationtype", "changeoper", "changetype")
 	add(MarkOperation, true, "op", "optype", "oper", "metadataaction")
@@ -106,8 +108,10 @@ func (m Mark) SaysDeleted(value []byte) bool {
 		}
 	}
 	switch m {
-	case MarkDeleted:
+	case MarkDeleted, MarkDeletedAt:
 		switch string(word) {
+		case "-1", "-1.0": // true in Access and Visual Basic, but no time
+			return m == MarkDeleted
 		case "0", "f", "false", "n", "no", "off", "null", "none", "nil", "nan", "nat", "undefined":
 			return false
 		}

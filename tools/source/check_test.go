@@ -22,6 +22,8 @@ var checkedFiles = []string{
 	"user_id,segment,at,gone,status\nu6,news,1800000005,false,done\n",
 	"user_id,segment,at,gone,status\nu7,news,1800000006,false,pending\n",
 	`{"user_id":"u8","segment":"NEWS","at":1800000007,"gone":false}`,
+	`{"user_id":"u8","segment":"news","at":1800000007,"gone":false,"Status":"done"}`,
+	`{"user_id":"u8","segment":"news","at":1800000007,"gone":false}`,
 	"user_id,segment,at,gone\n1.5E+15,news,1800000008,false\n",
 	"user_id,segment,at,gone\nu9,\"news\nu10,news,1800000009,false\n",
 }

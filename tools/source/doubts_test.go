@@ -173,6 +173,37 @@ func TestWhichColumnsAreDoubts(t *testing.T) {
 	}
 }
 
+func TestStatusesAreComparedHoweverTheyAreWritten(t *testing.T) {
+	const approved, omitted, null = `{"id":"u1","approved_at":"2027-01-02"}` + "\n", `{"id":"u2"}` + "\n", `{"id":"u3","status":null}` + "\n"
+	for name, c := range map[string]struct {
+		first, second string
+		erased        int
+	}{
+		"omitted later":           {approved + omitted, "", 0},
+		"omitted first":           {omitted + approved, "", 0},
+		"omitted in a whole file": {approved, omitted, 0},
+		"omitted or null":         {omitted + null + omitted, null, 4},
+		"never omitted":           {approved, `{"id":"u4","name":"Di","approvedAt":"2027-01-03"}`, 2},
+		"in another case":         {"id,status\nu1,approved\n", "id,Status\nu2,pending\n", 0},
+		"beside a plain list":     {approved, "id\nu2\n", 2},
+	} {
+		tree{"requests/1": c.first, "requests/2": c.second}.enter(t)
+		if got := erased(t, source.File{}); len(got) != c.erased {
+			t.Errorf("%s: %q are erased, want %d", name, got, c.erased)
+		}
+	}
+	tree{"requests": omitted + approved}.enter(t)
+	if got := erased(t, source.File{Where: []source.Condition{{Column: "approved_at", Not: true}}}); !slices.Equal(got, []string{"u1"}) {
+		t.Errorf("with a condition, %q are erased", got)
+	}
+	like := withEnd
+	like.Segment, like.Notes = "s", new(source.Notes)
+	tree{"changes": `{"id":"u1","remove":true}` + "\n" + `{"id":"u2","status":"active"}` + "\n" + `{"id":"u3","status":"active","deleted":false}`}.enter(t)
+	if got, want := inShort(readFiles(t, like, "", "changes")), "u1 s ends, u2 s, u3 s"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 func TestMarksThatMayBeMisread(t *testing.T) {
 	like := withEnd
 	like.Columns, like.Segment = []string{"", "", "", "deleted"}, "s"

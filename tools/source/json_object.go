@@ -34,6 +34,9 @@ type objects struct {
 	twice  error
 	doubt  error
 	sieve  sieve
+
+	omitted    []*sieveColumn // see [objects.doubtOmitted]
+	isCompared bool           // omitted is of these names
 }
 
 const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
@@ -59,7 +62,7 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 	if o.twice != nil {
 		return o.twice.Error()
 	}
-	defer o.sieve.sift(r, len(o.names), o.text) // a record that is not wanted may have any value
+	defer o.sift(r) // a record that is not wanted may have any value
 	for what, at := range o.at {
 		if at >= 0 {
 			if problem := r.set(role(what), o.value(at)); problem != "" {
@@ -72,6 +75,11 @@ func (o *objects) read(object []byte, r *rawRecord) (problem string) {
 		return fmt.Sprintf("it has no field with the ID, only the fields %.200q: write %s, or name the fields with --columns", o.names, exampleObject)
 	}
 	return ""
+}
+
+func (o *objects) sift(r *rawRecord) {
+	o.sieve.sift(r, len(o.names), o.text)
+	o.doubtOmitted(r)
 }
 
 // find finds the roles of the fields, unless they have the keys that the last object's had.
@@ -94,7 +102,7 @@ func (o *objects) find() {
 		if o.at, o.twice = o.file.findColumns(names); o.twice == nil {
 			o.doubt = cmp.Or(o.file.took(names, o.at), o.file.doubtSpelling(names))
 		}
-		o.names, o.sieve = names, o.file.newSieve(names, o.at)
+		o.names, o.sieve, o.isCompared = names, o.file.newSieve(names, o.at), false
 	}
 	for i, name := range o.names {
 		o.values = append(o.values, values[name])

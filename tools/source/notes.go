@@ -15,10 +15,11 @@ type Notes struct {
 	traits map[string]traits // see [Notes.traitsOf]
 
 	// What doubts know of earlier records. [Notes.join] must allow for each.
-	statuses  map[string]firstValue // by column: see [File.doubtStatus]
-	marks     marks
-	orders    orders
-	spellings spellings
+	statuses    map[string]firstValue // by the plain name of their column: see [File.doubtStatus]
+	firstObject statusFields          // see [objects.doubtOmitted]
+	marks       marks
+	orders      orders
+	spellings   spellings
 
 	fieldsFound bool // an earlier file had the fields of [File.Columns], so that a later file may lack them
 
@@ -37,6 +38,11 @@ func (n *Notes) join(other *Notes) bool {
 		if n.spellings.add(title) != nil {
 			return false
 		}
+	}
+	if n.firstObject == nil {
+		n.firstObject = other.firstObject
+	} else if other.firstObject != nil && len(n.firstObject.unshared(other.firstObject)) > 0 {
+		return false
 	}
 	if n.statuses == nil {
 		n.statuses = map[string]firstValue{}

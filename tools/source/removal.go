@@ -96,6 +96,9 @@ func (f *File) removes(r *rawRecord) bool {
 	return remove || f.removesAll()
 }
 
+// isMarkedRemoval reports whether a record is a removal in a file that may also have additions.
+func (f *File) isMarkedRemoval(r *rawRecord) bool { return !f.removesAll() && f.removes(r) }
+
 // leaves reports whether a record ends its memberships, or is an opt-out.
 func (f *File) leaves(r *rawRecord) bool {
 	return f.removes(r) || !r.listed && slices.Contains(f.OptOuts, cmp.Or(f.Segment, trim(r.texts[roleSegment])))

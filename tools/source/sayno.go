@@ -20,6 +20,7 @@ var (
 
 // traits are what the name of a column suggests.
 type traits struct {
+	plainName   string
 	saysNo      func(value string) bool  // nil: the name does not suggest how a value would
 	classOf     func(value string) class // see [classifier]
 	mayNameUser bool
@@ -37,7 +38,7 @@ func (n *Notes) traitsOf(column string) traits {
 		if n.traits == nil || len(n.traits) == namesKeptMax {
 			n.traits = map[string]traits{}
 		}
-		t = traits{wayByName(column), classifier(column), mayNameUser(column), marksRecords(column), endByName(column)}
+		t = traits{plainName(column), wayByName(column), classifier(column), mayNameUser(column), marksRecords(column), endByName(column)}
 		n.traits[column] = t
 	}
 	return t

@@ -35,10 +35,11 @@ const (
 // classifier returns how the values of a column divide the records, or nil if its name does not suggest that it does.
 func classifier(column string) func(value string) class {
 	name := plainName(column)
-	switch saysNo := wayByName(column); {
+	switch saysNo, mark := wayByName(column), markOf(column); {
 	case namesVerdict.MatchString(name):
 		return statusClass
-	case namesApproval.MatchString(name), namesChoice.MatchString(name) && !strings.Contains(name, "keep"), markOf(column) == record.MarkDeleted:
+	case namesApproval.MatchString(name), namesChoice.MatchString(name) && !strings.Contains(name, "keep"),
+		mark == record.MarkDeleted, mark == record.MarkDeletedAt:
 		return approvalClass
 	case namesChoice.MatchString(name):
 		return wordClass
@@ -111,9 +112,12 @@ type firstValue struct {
 
 // doubtStatus doubts a record whose status says that it is not meant. Unless something else chooses the records, it also doubts
 // one whose status differs from the first of its column, in any file.
-func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
-	isChosen := c.tested() || !f.removesAll() && f.removes(r) // a mark chooses the removals among additions
-	first, seen := f.Notes.statuses[c.name]
+func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string, leaves bool) {
+	if c.isMark && !leaves { // an addition needs no mark of deletion
+		return
+	}
+	isChosen := c.tested() || f.isMarkedRemoval(r)
+	first, seen := f.Notes.statuses[c.plainName]
 	if seen && value == first.text {
 		return
 	}
@@ -128,6 +132,6 @@ func (f *File) doubtStatus(r *rawRecord, c *sieveColumn, value string) {
 			f.Notes.statuses = map[string]firstValue{}
 		}
 		class.word = strings.Clone(class.word)
-		f.Notes.statuses[c.name] = firstValue{strings.Clone(value), class}
+		f.Notes.statuses[c.plainName] = firstValue{strings.Clone(value), class}
 	}
 }

@@ -13,7 +13,7 @@ const titlesKeptMax = 100_000 // as many as a cluster can hold
 
 const (
 	addressesLookedMax = 100 // values of one column, before it is taken to have no addresses
-	absentWatchedMax   = 100 // columns that are watched beyond the end of a short row
+	absentWatchedMax   = 100 // columns that are watched beyond the end of a short row, or in an object that lacks them
 )
 
 // Condition compares a column with a value. Case matters only for the ID and the segment, and an empty value stands for
@@ -42,6 +42,7 @@ type sieve struct {
 
 type sieveColumn struct {
 	name          string
+	plainName     string   // if it is watched; see [plainName]
 	at            int      // -1: the table lacks it
 	anyOf, noneOf []string // of the conditions
 	isSegment     bool
@@ -109,6 +110,7 @@ func (s *sieve) setColumns(columns []sieveColumn) {
 // setWatches has a column without a role watched for what its name suggests, and for the words of a refusal.
 func (f *File) setWatches(c *sieveColumn, at layout) {
 	traits := f.Notes.traitsOf(c.name)
+	c.plainName = traits.plainName
 	if f.mayMissExpiry(at) && (traits.end > endIfAhead || !c.tested()) {
 		c.end, c.isNamed = traits.end, traits.end > endIfAhead
 	}
@@ -167,8 +169,8 @@ func (s sieve) watch(r *rawRecord, c *sieveColumn, value string, leaves bool) {
 	if !leaves && c.saysNo != nil && c.saysNo(value) {
 		f.doubtNo(r, c.name, value)
 	}
-	if c.classOf != nil && (leaves || !c.isMark) { // an addition needs no mark of deletion
-		f.doubtStatus(r, c, value)
+	if c.classOf != nil {
+		f.doubtStatus(r, c, value, leaves)
 	}
 	if value == "" {
 		return
