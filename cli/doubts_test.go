@@ -47,6 +47,8 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		t.Chdir(t.TempDir())
 		os.WriteFile("list", []byte("id,status\nann,active\nbob,unsubscribed\n"), 0o600)
 		wantRun(t, "import list --segment s --expires-in 1d --state state", exitFailed, "--where")
+		os.WriteFile("newer", []byte("id\ncy\n"), 0o600)
+		wantRun(t, "import newer --segment s --expires-in 1d --state state", exitFailed, "belongs to another import")
 		wantRun(t, "import list --segment s --expires-in 1d --state state --where status=active", exitOK, "1 created")
 		node.wantMembers(t, members{"s": "ann"})
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/tools/source"
 )
 
 // The import could send a million records a second. A linearizable list waits for the copy for five seconds.
@@ -39,6 +40,7 @@ func TestThePaceKeepsACopyOfAnySpeedBusyAndClose(t *testing.T) {
 
 func TestAResumedImportOwnsTheRefusalsSinceItsFirstRun(t *testing.T) {
 	file := stateFile{path: filepath.Join(t.TempDir(), "state")}
+	from := new(source.File)
 	hourAgo := time.Now().Add(-time.Hour)
 	for _, c := range []struct {
 		began time.Time
@@ -50,10 +52,10 @@ func TestAResumedImportOwnsTheRefusalsSinceItsFirstRun(t *testing.T) {
 		{time.Time{}, 2 * time.Hour, true},
 		{time.Now().Add(time.Hour), 2 * time.Hour, true},
 	} {
-		if err := file.save(importState{Began: c.began}); err != nil {
+		if err := file.save(importState{Source: from.Name(), Began: c.began}); err != nil {
 			t.Fatal(err)
 		}
-		state, err := file.read("", "")
+		state, err := file.read(from, "")
 		m := importer{state: state, resumed: true, began: time.Now()}
 		if got := m.mayHaveWritten(client.QuarantinedSegment{Segment: "s", AgeSeconds: c.age.Seconds()}); got != c.want || err != nil {
 			t.Errorf("%+v: got %t, %v", c, got, err)

@@ -15,6 +15,7 @@ import (
 
 	"headcount/internal/durable"
 	"headcount/tools/display"
+	"headcount/tools/source"
 )
 
 // stateEvery is how often the state file is written, at most.
@@ -46,7 +47,7 @@ func (m *importer) resume(ctx context.Context) error {
 		return err
 	}
 	m.file = stateFile{path: m.o.State}
-	state, err := m.file.read(m.o.From.Name(), cmp.Or(status.Cluster.Incarnation, m.o.URL))
+	state, err := m.file.read(m.o.From, cmp.Or(status.Cluster.Incarnation, m.o.URL))
 	if err != nil {
 		return err
 	}
@@ -66,8 +67,8 @@ type stateFile struct {
 }
 
 // read returns the state of an interrupted import from the source into the cluster.
-func (f *stateFile) read(source, cluster string) (importState, error) {
-	state := importState{Source: source, Cluster: cluster}
+func (f *stateFile) read(from source.Source, cluster string) (importState, error) {
+	state := importState{Source: from.Name(), Cluster: cluster}
 	data, err := os.ReadFile(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err := os.Stat(filepath.Dir(f.path)); err != nil {
@@ -82,10 +83,11 @@ func (f *stateFile) read(source, cluster string) (importState, error) {
 	if err := json.Unmarshal(data, &kept); err != nil {
 		return state, fmt.Errorf("the state file %s is damaged (%w): delete it to start from the beginning", f.path, err)
 	}
-	if kept.Mark == "" { // as after a doubt, which another option settles; the upload still keeps the erasures since
-		kept.Source = source
+	// Another option may settle a doubt, within the same upload. Other files may be newer than the erasures that the upload keeps.
+	if files, ok := from.(*source.Files); ok && kept.Mark == "" && files.AreNamedIn(kept.Source) {
+		kept.Source = state.Source
 	}
-	if kept.Source != source {
+	if kept.Source != state.Source {
 		return state, fmt.Errorf("the state file %s belongs to another import, or its files have changed; that import read %q: repeat the first command, give another --state, "+
 			"or delete it to start from the beginning, which brings back the users in the input who were erased since", f.path, kept.Source)
 	}

@@ -74,6 +74,12 @@ func (f *Files) Covers(path string) bool { return f.set.Covers(path) }
 // Name implements [Source]. The name changes with the set of files, and with the size or the modification time of any file.
 func (f *Files) Name() string { return f.like.Name() }
 
+// AreNamedIn reports whether a name is that of the same, unchanged files, whatever the options were. See [File.Name].
+func (f *Files) AreNamedIn(name string) bool {
+	_, afterFormat, _ := strings.Cut(name, " ")
+	return strings.HasPrefix(afterFormat, f.like.Path+" by ")
+}
+
 // Estimate implements [Source].
 func (f *Files) Estimate(context.Context) int64 { return -1 }
 
