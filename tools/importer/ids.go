@@ -4,22 +4,29 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"headcount/tools/source"
 )
+
+// idsMax bounds a lookup, which holds all IDs and their memberships until it prints them.
+const idsMax = 10_000_000
 
 // ReadIDs returns the IDs of a source as [Erase] reads them, or fails if it refuses one. An empty file has none. Of the Options,
 // it uses From, File and Out.
 func ReadIDs(ctx context.Context, o Options) (ids []string, _ error) {
 	m := &importer{o: o, output: &output{to: o.Out}}
 	err := m.readUsers(ctx, func(id string) error {
-		ids = append(ids, id)
+		if len(ids) == idsMax {
+			return fmt.Errorf("the input has more than %d IDs, so none was looked up: split it", idsMax)
+		}
+		ids = append(ids, strings.Clone(id)) // without the rest of its row
 		return nil
 	})
-	if errors.Is(err, source.ErrEmptyFile) {
-		return nil, nil
+	if err != nil && !errors.Is(err, source.ErrEmptyFile) {
+		return nil, err
 	}
-	return ids, err
+	return ids, nil
 }
 
 // readUsers calls take with each ID of a source that gives only IDs. It reports all refused records, and then fails.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -283,5 +284,13 @@ func TestMessagesShortenLongValues(t *testing.T) {
 		if said := fmt.Sprint(out.String(), err); err == nil || len(said) > 1000 {
 			t.Errorf("%s: %d bytes: %.600s", row, len(said), said)
 		}
+	}
+}
+
+func TestALookupHasALimit(t *testing.T) {
+	testenv.Long(t, "it reads ten million IDs")
+	ids, err := importer.ReadIDs(t.Context(), importer.Options{Out: io.Discard, From: &numbers{n: 10_000_001}})
+	if len(ids) != 0 || !strings.Contains(fmt.Sprint(err), "more than 10000000 IDs") {
+		t.Errorf("%d IDs: %v", len(ids), err)
 	}
 }
