@@ -35,8 +35,12 @@ func (tp *Topology) replicateFile(ctx context.Context) {
 	case err != nil: // these keys wait for a later round
 		want, c.SettingsAt = want.WithHistoryOf(have), 0
 	}
+	applied := want
+	if c.KeepsHistory {
+		applied = want.WithHistoryOf(state.Settings)
+	}
 	if want != have {
-		tp.try(ctx, c, "the settings of cluster.yml now apply to the whole cluster", "settings", want)
+		tp.try(ctx, c, "the settings of cluster.yml now apply to the whole cluster", "settings", applied)
 	}
 }
 
