@@ -31,7 +31,7 @@ func seedCommand() *cobra.Command {
 	urlFlag(c, &o.URL, &o.As)
 	c.Flags().IntVar(&o.Users, "users", 0, "how many users to post; 0: a random number up to 1,000, or 40,000 with --demo")
 	c.Flags().BoolVar(&o.Demo, "demo", false, "post a fixed set of realistic users in overlapping segments, save some audiences, and watch a segment")
-	c.Flags().BoolVar(&o.Force, "force", false, "post even if the cluster has users that this command has not made")
+	c.Flags().BoolVar(&o.Force, "force", false, "post even if the cluster has segments that this command has not made")
 	return c
 }
 

@@ -90,7 +90,7 @@ func mayMove(c *cobra.Command, headcount *client.Client, from, to string, yes bo
 		return errors.New("that was not confirmed")
 	}
 	if isExcluded && !yes && !canAsk(c) { // the next member of the old title would end the refusal of an empty exclusion
-		return fmt.Errorf("a saved audience excludes %q, and would hand out its present members: have the audience exclude %q too, and then give --yes", from, to)
+		return fmt.Errorf("a saved audience excludes %q, and would hand out its present members: have the audience exclude %q too, give --yes, and afterwards take the old title out of the audience", from, to)
 	}
 	return checkTarget()
 }
