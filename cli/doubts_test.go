@@ -23,6 +23,11 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		{"id,contact_id,gone\nann,bob,true\n", adds + " --remove-if gone", "--columns"},
 		{"email,deleted,status\ncy,0,subscribed\ndi,0,Left by phone\n", adds + " --remove-if deleted", "--where"},
 		{"email,renewal\ncy,n/a\ndi,2999-06-01\n", adds, "--columns ,,renewal"},
+		{"User Phone\n0151 1234567\n", adds, "--delimiter ' '"},
+		{"Nr,Order ID\n1,AB 1001\n", adds, "--columns"},
+		{"id,email,valid_to\n1,cy,2999-06-01\n", adds + " --columns email", "--columns email,,valid_to; if not, say --columns email,,-"},
+		{"email,ttl_days\ncy,30d\ndi,30\n", "--columns ,,,,ttl_days", "line 3: its lifetime 30 would be read as seconds"},
+		{"email,S\ncy,TRUE\ndi,FALSE\n", adds, "--where"},
 		{"email,expiry\ncy,2020-01-01\n", "", "all memberships had expired"},
 		{late, "--remove", "--all-records"},
 		{late, adds, "--all-records"},
@@ -64,6 +69,10 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		wantSaid(t, status, said, exitOK, "1 created")
 		status, said = importText(t, "email,status\ncy,unsubscribed\ndi,subscribed\n", "--segment", "optout")
 		wantSaid(t, status, said, exitFailed, "--where", "nothing was imported")
+	})
+	t.Run("and at a title that looks like that of the opt-outs", func(t *testing.T) {
+		status, said := importText(t, "email,segment\ncy,Optout\n", "--expires-in", "never")
+		wantSaid(t, status, said, exitFailed, `"optout" and "Optout"`, "nothing was imported")
 	})
 }
 

@@ -146,7 +146,7 @@ func checkInputs(files *source.Files, o importer.Options) error {
 		return fmt.Errorf("%s shows that a job or a copy has not finished, so members may be missing; nothing was replaced: wait for the job to finish, or delete that path if it is a leftover", name)
 	}
 	for _, name := range files.LeftOut() {
-		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden or unfinished\n", name)
+		fmt.Fprintf(o.Out, "left out %s: its name marks it as hidden, unfinished or a backup\n", name)
 	}
 	return nil
 }

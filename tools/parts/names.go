@@ -20,9 +20,11 @@ func isUnfinished(name string) bool {
 		strings.HasPrefix(name, "__magic") // Hadoop's committer for S3
 }
 
-// isHidden reports whether Spark would not read what has this name.
+// isHidden reports whether Spark would not read what has this name, or whether it is an editor's earlier version of a file.
 func isHidden(name string) bool {
-	return strings.HasPrefix(name, ".") || strings.HasPrefix(name, "_") && !strings.Contains(name, "=") || isUnfinished(name)
+	isPartition := strings.Contains(name, "=")
+	isBackup := strings.HasSuffix(name, "~") || strings.HasPrefix(name, "#") && strings.HasSuffix(name, "#")
+	return strings.HasPrefix(name, ".") || (strings.HasPrefix(name, "_") || isBackup) && !isPartition || isUnfinished(name)
 }
 
 // tableKind returns the table format that a name is typical of, or "". Only its log says which files are current.

@@ -27,6 +27,12 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 	best, why := header{at: nowhere}, error(nil)
 	for i, delimiter := range f.delimiters(format) {
 		h, err := f.findHeader(f.newRows(readHead(head), format, delimiter))
+		if delimiter == ' ' && f.mayBeWordsOfAName(h) {
+			if err == nil {
+				why = fmt.Errorf("%w; if spaces divide its columns, say --delimiter ' '", why)
+			}
+			continue
+		}
 		if err == nil {
 			delimiter, h = f.withoutPadding(head, format, delimiter, h)
 			return delimiter, h, nil
@@ -36,6 +42,16 @@ func (f *File) findDelimiter(head []byte, format Format) (rune, header, error) {
 		}
 	}
 	return 0, best, why
+}
+
+// mayBeWordsOfAName reports whether a header that was divided at its spaces may be one name, such as User Phone. Its IDs
+// would be cut at their spaces too.
+func (f *File) mayBeWordsOfAName(h header) bool {
+	if f.Delimiter != 0 || h.at.found() > 1 {
+		return false
+	}
+	id := h.at[roleID]
+	return id < 0 || isOpen(f.Columns, roleID) && !strings.Contains(h.names[id], "_")
 }
 
 // withoutPadding corrects the delimiter of a table with one column of data, beside which a spreadsheet has saved empty

@@ -204,6 +204,36 @@ func TestStatusesAreComparedHoweverTheyAreWritten(t *testing.T) {
 	}
 }
 
+func TestSpacesDivideOnlyAClearHeader(t *testing.T) {
+	for _, c := range []struct {
+		text, want string
+		delimiter  rune
+		columns    []string
+	}{
+		{text: "id segment\nu1 s\n", want: "u1 s"},
+		{text: "user_id name\nu1 Ann\n", want: "u1 s"},
+		{text: "login name\nu1 Ann\n", columns: []string{"login"}, want: "u1 s"},
+		{text: "id name\nu1 Ann\n", delimiter: ' ', want: "u1 s"},
+		{text: "Loyalty ID\nAB 1234\n", columns: []string{"Loyalty ID"}, want: "AB 1234 s"},
+		{text: "Loyalty ID\nAB 1234\n", want: `there is no column for the ID in line 1: ["Loyalty ID"]`},
+		{text: "First Name,E-mail 1 - Value\nAnn,u1\n", want: `there is no column for the ID in line 1: ["First Name" "E-mail 1 - Value"]`},
+	} {
+		tree{"list": c.text}.enter(t)
+		like := withEnd
+		like.Segment, like.Delimiter, like.Columns = "s", c.delimiter, c.columns
+		if got := inShort(readFiles(t, like, "", "list")); got != c.want && !strings.HasPrefix(got, "error: "+c.want) {
+			t.Errorf("%q: got %s, want %s", c.text, got, c.want)
+		}
+	}
+}
+
+func TestAnEditorsBackupErasesNobody(t *testing.T) {
+	tree{"requests/a.txt": "id\nu1\n", "requests/a.txt~": "id\nu2\n", "requests/#a.txt#": "id\nu3\n"}.enter(t)
+	if got := erased(t, source.File{}); !slices.Equal(got, []string{"u1"}) {
+		t.Errorf("%q are erased", got)
+	}
+}
+
 func TestMarksThatMayBeMisread(t *testing.T) {
 	like := withEnd
 	like.Columns, like.Segment = []string{"", "", "", "deleted"}, "s"

@@ -87,7 +87,7 @@ func (e *emitter) compare(found *Found, r *rawRecord) error {
 		return nil
 	}
 	if !f.Verbatim {
-		if err := f.Notes.spellings.add(found.Segment); err != nil {
+		if err := f.Notes.spellings.add(found.Segment, f.OptOuts); err != nil {
 			return err
 		}
 	}

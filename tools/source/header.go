@@ -71,7 +71,7 @@ func (f *File) findHeader(from rows) (best header, err error) {
 				return h, fmt.Errorf("line %d: %w", h.line, twice)
 			}
 			if filled(fullest.names) >= filled(h.names) {
-				return h, fmt.Errorf("line %d has as many fields as the names of the columns in line %d below it, so it may be data: delete it, or move it down", fullest.line, h.line)
+				return h, fmt.Errorf("line %d has as many fields as the names of the columns in line %d below it, so it may be data: delete it if it is a title, or else move it down", fullest.line, h.line)
 			}
 			return h, nil
 		}

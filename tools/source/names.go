@@ -151,7 +151,7 @@ func (f *File) doubtForm(id string) string {
 	case isGrouped(id):
 		return "its ID is a number with separators: write only its digits" + orVerbatim
 	case mayListIDs(id) && !isPhoneNumber(id), strings.Trim(id, ",;|") != id:
-		return "its ID looks like a list, or like several fields: write each ID in a record of its own, or say --delimiter" + orVerbatim
+		return "its ID looks like a list, or like several fields: write each ID in a record of its own, or name the fields with --columns or --header" + orVerbatim
 	case isDecorated(id):
 		return "its ID has something around it, such as a name, quotes or a bullet: write only the ID" + orVerbatim
 	case !f.LowerCase && strings.ContainsFunc(id, unicode.IsUpper) && isAddress(id):

@@ -35,7 +35,7 @@ const namesKeptMax = 1_000
 // out fieldsFound, without which a file is only judged more strictly.
 func (n *Notes) join(other *Notes) bool {
 	for title := range other.spellings.seen {
-		if n.spellings.add(title) != nil {
+		if n.spellings.add(title, nil) != nil {
 			return false
 		}
 	}

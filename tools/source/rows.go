@@ -39,7 +39,9 @@ func (f *File) table(text io.Reader, head []byte, format Format) (records, error
 	if err != nil && f.Lookup && f.Header == nil && f.Columns == nil && h.at.found() == 0 {
 		list := *f
 		list.Header = DefaultColumns[:1]
-		delimiter, h, err = list.fitDelimiter(head, format)
+		if listDelimiter, listHeader, unfit := list.fitDelimiter(head, format); unfit == nil {
+			delimiter, h, err = listDelimiter, listHeader, nil
+		}
 	}
 	if err != nil {
 		return nil, err

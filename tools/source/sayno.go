@@ -26,6 +26,7 @@ type traits struct {
 	mayNameUser bool
 	isMark      bool // see [marksRecords]
 	end         endKind
+	namesUnit   bool // see [File.doubtUnit]
 }
 
 // traitsOf remembers its answers, since each object of a file may have other fields.
@@ -38,7 +39,8 @@ func (n *Notes) traitsOf(column string) traits {
 		if n.traits == nil || len(n.traits) == namesKeptMax {
 			n.traits = map[string]traits{}
 		}
-		t = traits{plainName(column), wayByName(column), classifier(column), mayNameUser(column), marksRecords(column), endByName(column)}
+		name := plainName(column)
+		t = traits{name, wayByName(column), classifier(column), mayNameUser(column), marksRecords(column), endByName(column), namesUnit.MatchString(name)}
 		n.traits[column] = t
 	}
 	return t
@@ -56,12 +58,14 @@ func wayByName(column string) func(value string) bool {
 			return value != "" && !isFalse(value) && !strings.Contains(value, "://") && !zeroTime.MatchString(value)
 		}
 	case namesYes.MatchString(name):
-		return func(value string) bool { return isFalse(value) || isRefusal(value) }
+		return isNo
 	case namesStatus.MatchString(name):
 		return isRefusal
 	}
 	return nil
 }
+
+func isNo(value string) bool { return isFalse(value) || isRefusal(value) }
 
 func isFalse(value string) bool {
 	return slices.ContainsFunc([]string{"0", "0.0", "f", "false", "n", "no", "off"}, func(no string) bool { return strings.EqualFold(value, no) })

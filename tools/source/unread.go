@@ -96,15 +96,21 @@ func (f *File) doubtUnread(r *rawRecord, c *sieveColumn, value string) {
 		}
 	}
 	if isEnd {
-		r.doubtFile("the column %.100q may be the expiry, and is not read: if it is, say --columns %s; if not, say --columns ,,-", c.name, columnsWithEnd(c))
+		end := roleExpiry
+		if c.end == endIfLength {
+			end = roleLifetime
+		}
+		r.doubtFile("the column %.100q may be the expiry, and is not read: if it is, say --columns %s; if not, say --columns %s",
+			c.name, f.columnsWith(end, c.name), f.columnsWith(roleExpiry, "-"))
 	}
 }
 
-func columnsWithEnd(c *sieveColumn) string {
-	if c.end == endIfLength {
-		return shell.Quote(fmt.Sprintf(",,,,%.100s", c.name))
-	}
-	return shell.Quote(fmt.Sprintf(",,%.100s", c.name))
+// columnsWith returns the value of --columns with one more name, quoted for a shell.
+func (f *File) columnsWith(r role, name string) string {
+	names := make([]string, max(len(f.Columns), int(r)+1))
+	copy(names, f.Columns)
+	names[r] = fmt.Sprintf("%.100s", name)
+	return shell.Quote(strings.Join(names, ","))
 }
 
 // timeOf reads a value that may be a time, in seconds or milliseconds if it is a number. Of a date that may begin with the day

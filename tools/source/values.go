@@ -117,6 +117,9 @@ func (f *File) read(found *Found, r *rawRecord, titles []string) (_ []string, er
 		}
 	}
 	if found.Problem == "" && !found.Remove {
+		if err := f.doubtUnit(r); err != nil {
+			return titles, err
+		}
 		if f.Stream && f.clock != 0 && !f.endsByFolder {
 			f.moveExpiries(time.Now().Unix())
 		}

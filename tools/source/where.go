@@ -118,6 +118,9 @@ func (f *File) setWatches(c *sieveColumn, at layout) {
 		return
 	}
 	c.saysNo, c.classOf, c.isMark = traits.saysNo, traits.classOf, traits.isMark && traits.saysNo != nil
+	if c.saysNo == nil && f.Segment != "" && strings.EqualFold(c.name, f.Segment) { // it says who is a member
+		c.saysNo = isNo
+	}
 	c.isNamed = c.isNamed || c.saysNo != nil || c.classOf != nil
 	if c.saysNo == nil {
 		c.saysNo = isRefusal
