@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -250,6 +251,9 @@ func TestNodeJoinsServesAndLeaves(t *testing.T) {
 	}
 	if err := c.nodes["n3"].Leave("n1"); err != nil {
 		t.Fatalf("n1 does not leave: %v", err)
+	}
+	if voters := c.nodes["n3"].groups.Cluster().Voters(); slices.Contains(voters, "n1") {
+		t.Errorf("n1 has left, but the cluster group still counts on its vote: %q", voters)
 	}
 	c.stop("n1")
 	n1 := c.start(c.addresses[0], "")
