@@ -37,6 +37,9 @@ func meansNever(text string, refusal error) bool {
 // dayNumber is a date from 2009 to 2064 as spreadsheets count the days.
 var dayNumber = regexp.MustCompile(`^[45]\d{4}(\.\d+)?$`)
 
+// shortYear is a date whose year has two digits, and may thus be its first or its last number.
+var shortYear = regexp.MustCompile(`^\d\d?[-/.](\d\d?|\pL{3,})[-/.]\d\d($| )`)
+
 // expiry returns when the memberships of a record end, 0 for the cluster's default. A lifetime serves where there is no
 // expiry.
 func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, err error) {
@@ -145,6 +148,8 @@ func (v *Values) instant(text string) (seconds int64, problem string, err error)
 		return 0, "", fmt.Errorf("its expiry %w, or say --date-order dmy or mdy", err)
 	case errors.Is(err, timeparse.ErrUnit):
 		return 0, fmt.Sprintf("its expiry %v, or say --expiry-unit ms", err), nil
+	case shortYear.MatchString(text):
+		return 0, fmt.Sprintf("its expiry %.40q has a year of two digits: write all four, as in 2027-12-28", text), nil
 	case errors.Is(err, timeparse.ErrLength) && dayNumber.MatchString(text):
 		return 0, fmt.Sprintf("its expiry %v; if it is a spreadsheet's serial number for a date, format that column as dates before you save the file", err), nil
 	case errors.Is(err, timeparse.ErrLength):

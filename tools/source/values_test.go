@@ -87,6 +87,15 @@ func TestUnitsAndTheCapOfExpiries(t *testing.T) {
 	}
 }
 
+func TestAYearOfTwoDigitsIsNamed(t *testing.T) {
+	for _, cell := range []string{"6/15/27", "15-Jun-27", "06.07.27 10:00"} {
+		got := readAll(t, headless("u1,a,"+cell, "id", "segment", "expiry"), "")[0]
+		if !strings.Contains(got.Problem, "a year of two digits") {
+			t.Errorf("%s: %+v", cell, got)
+		}
+	}
+}
+
 func TestWhatMeansNever(t *testing.T) {
 	for cells, want := range map[string]bool{
 		"never,": true, "Infinity,": true, "9223372036854775807,": true, "253402300799,": true, ",never": true, ",inf": true,
