@@ -29,7 +29,7 @@ func TestRenamingAnExclusionIsNamed(t *testing.T) {
 	s.run("saved", "put", "reachable", "buyers AND NOT optout AND NOT never-used").Want(t, 0, "saved")
 	follow.Watch(t, s.Nodes[0], "optout")
 	s.await(http.MethodGet, "/segments/optout/history", "", http.StatusOK, `"usersCount":1`)
-	s.run("rename", "optout", "unsub").Want(t, 1, "--yes; nothing was renamed")
+	s.run("rename", "optout", "unsub").Want(t, 1, "give --yes")
 	renamed := s.run("replace", "unsub", "optout", "--yes")
 	for _, words := range []string{`"reachable" excludes "optout"`, "is watched", "the history"} {
 		renamed.Want(t, 0, words)
