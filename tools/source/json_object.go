@@ -35,8 +35,8 @@ type objects struct {
 	doubt  error
 	sieve  sieve
 
-	omitted    []*sieveColumn // see [objects.doubtOmitted]
-	isCompared bool           // omitted is of these names
+	omitted    []*sieveColumn // statuses that this object or the first one lacks: see [objects.doubtOmitted]
+	isCompared bool           // omitted is up to date for names
 }
 
 const exampleObject = `{"ID":"u1","segment":"sports","expiredSegment":1830000000}`
