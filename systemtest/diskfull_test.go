@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -143,9 +144,10 @@ func TestAnOutageFillsTheDisks(t *testing.T) {
 		t.Error(err)
 	}
 
+	const resumeWithin = 3 * time.Minute // the window is shortened by one step every 30 seconds
 	database.Start()
 	for range 20 {
-		harness.Eventually(t, 3*time.Minute, "additions resuming", func() error {
+		harness.Eventually(t, resumeWithin, "additions resuming", func() error {
 			if got := add(); got.Status != http.StatusOK {
 				return errors.New(got.String())
 			}
@@ -153,7 +155,9 @@ func TestAnOutageFillsTheDisks(t *testing.T) {
 		})
 	}
 	harness.Command(t, "verify", "--url", n.Base, "--dsn", database.Database).Want(t, 0, "")
-	c.AwaitNoFinding(finding.DiskFull)
+	c.AwaitFindings(resumeWithin, "additions resuming on all nodes", func(list []finding.Finding) bool {
+		return !slices.ContainsFunc(list, func(f finding.Finding) bool { return f.Code == finding.DiskFull })
+	})
 	if err := harness.OnEach(c.Nodes, wantCount); err != nil {
 		t.Error(err)
 	}

@@ -90,17 +90,17 @@ func (gd *Guard) AdmitTo(shard uint32, op fsm.Op) error {
 	return nil
 }
 
-// OutboxRoom returns by how many bytes a shard's outbox can grow before additions are refused. While they are refused, the
-// result is not positive: the outbox would have to shrink by so much.
+// OutboxRoom returns by how many bytes a shard's outbox can grow before some node may refuse additions. If the result is not
+// positive, the outbox would have to shrink by so much for all nodes to accept them.
+//
+// It does not depend on whether this node refuses. Within resumeRoom, a node goes on refusing once it has begun, so the
+// leader, which alone can shorten the window, may accept additions while another node does not.
 func (gd *Guard) OutboxRoom(shard uint32) int64 {
-	switch s, checked := gd.verdict.Load().shard(int(shard)); {
-	case !checked:
+	s, checked := gd.verdict.Load().shard(int(shard))
+	if !checked {
 		return unknownRoom
-	case s.refusals[additions] != nil:
-		return min((s.room.bytes-resumeRoom)/int64(growthFactor*s.room.replicas), 0)
-	default:
-		return max(s.room.bytes/int64(growthFactor*s.room.replicas), 1)
 	}
+	return (s.room.bytes - resumeRoom) / int64(growthFactor*s.room.replicas)
 }
 
 // Findings names the shards that refuse writes.

@@ -51,8 +51,8 @@ func TestAShardRefusesWhatItsMajorityHasNoRoomFor(t *testing.T) {
 	} {
 		var gd Guard
 		gd.verdict.Store(judge([]cluster.Shard{c.shard}, c.disks, nil))
-		if got := refused(&gd, 0); !slices.Equal(got, c.want) || (len(gd.Findings()) > 0) != (got != nil) || (gd.OutboxRoom(0) <= 0) != (got != nil) {
-			t.Errorf("%s: the kinds %v are refused, want %v; the outbox has %d bytes; %v", name, got, c.want, gd.OutboxRoom(0), gd.Findings())
+		if got := refused(&gd, 0); !slices.Equal(got, c.want) || (len(gd.Findings()) > 0) != (got != nil) {
+			t.Errorf("%s: the kinds %v are refused, want %v; %v", name, got, c.want, gd.Findings())
 		}
 	}
 }
@@ -67,6 +67,23 @@ func TestFullDisksStopOnlyTheirOwnShardAndResumeWithAMargin(t *testing.T) {
 		gd.verdict.Store(judge(placed, disks{"a": free(step.free), "b": free(9999)}, gd.verdict.Load()))
 		if (refused(&gd, 0) != nil) != step.refuses || refused(&gd, 1) != nil || refused(&gd, 2) != nil {
 			t.Errorf("with %d MiB: %v", step.free, gd.Findings())
+		}
+	}
+}
+
+// The leader shortens the window only while the outbox has no room. If its own answer decided that, the other node would
+// refuse additions until the window had grown old.
+func TestTheLeaderSeesNoRoomWhileAnotherNodeRefuses(t *testing.T) {
+	placed := []cluster.Shard{{Voters: []string{"a"}}}
+	once := judge(placed, disks{"a": free(0)}, nil)
+	for mebibytes := int64(990); mebibytes <= 1010; mebibytes++ {
+		var leader, other Guard
+		all := disks{"a": free(mebibytes)}
+		all["a"].FreeBytes += mib / 2
+		leader.verdict.Store(judge(placed, all, nil))
+		other.verdict.Store(judge(placed, all, once))
+		if refuses := refused(&other, 0) != nil; refuses != (leader.OutboxRoom(0) <= 0) {
+			t.Errorf("with %d MiB, the outbox has %d bytes, and the other node shows %v", mebibytes, leader.OutboxRoom(0), other.Findings())
 		}
 	}
 }

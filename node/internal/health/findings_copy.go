@@ -57,7 +57,7 @@ func copyFindings(state *cluster.State, reports map[string]peers.Report) []findi
 	outlook := "so they wait in the outbox"
 	switch {
 	case disksAreFull:
-		outlook += "; the disks of a shard have no room for more, so it refuses additions"
+		outlook += "; the disks of a shard are nearly full, so it refuses additions, or soon will"
 	case disksFillFirst && room.Used < 1:
 		outlook += "; " + describeDiskRoom(room)
 	case limited:

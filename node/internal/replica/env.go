@@ -32,7 +32,7 @@ type Env struct {
 	// Schedule returns the schedule of the ticks, nil if there is none.
 	Schedule func() Schedule
 	// OutboxRoom returns by how many bytes a shard's outbox can grow before its disks refuse additions; the result is not
-	// positive while they refuse.
+	// positive while any node may refuse them.
 	OutboxRoom func(shard uint32) int64
 	// Duties run on every shard's leader, beside its own. ShardZeroDuties are what one node does for the whole cluster:
 	// the leader of shard 0, which every cluster has.
