@@ -27,6 +27,7 @@ func TestADoubtStopsAnImportBeforeItsFirstWrite(t *testing.T) {
 		{"Nr,Order ID\n1,AB 1001\n", adds, "--columns"},
 		{"id,email,valid_to\n1,cy,2999-06-01\n", adds + " --columns email", "--columns email,,valid_to; if not, say --columns email,,-"},
 		{"email,ttl_days\ncy,30d\ndi,30\n", "--columns ,,,,ttl_days", "line 3: its lifetime 30 would be read as seconds"},
+		{"email,ttl_day\ncy,30\n", "--columns ,,,,ttl_day --verbatim", "its lifetime 30 would be read as seconds"},
 		{"email,S\ncy,TRUE\ndi,FALSE\n", adds, "--where"},
 		{"email,expiry\ncy,2020-01-01\n", "", "all memberships had expired"},
 		{late, "--remove", "--all-records"},

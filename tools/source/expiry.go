@@ -77,16 +77,16 @@ func (v *Values) expiry(r *rawRecord) (at client.UnixSeconds, problem string, er
 }
 
 // namesUnit matches the names, as [plainName] has them, of lifetimes that are not in seconds.
-var namesUnit = regexp.MustCompile(`milli|minutes|hours|days|weeks|months|years|(ms|mins?|hrs)$`)
+var namesUnit = regexp.MustCompile(`milli|minute|hour|day|week|month|year|(ms|mins?|hrs)$`)
 
 // doubtUnit doubts a bare number in a column such as ttl_days. Only --columns can choose one.
 func (f *File) doubtUnit(r *rawRecord) error {
 	text := valueOf(r.texts[roleLifetime])
-	if f.Verbatim || isOpen(f.Columns, roleLifetime) || text == "" || !isDecimal(text) {
+	if isOpen(f.Columns, roleLifetime) || text == "" || !isDecimal(text) {
 		return nil
 	}
 	if column := f.Columns[roleLifetime]; f.Notes.traitsOf(column).namesUnit {
-		return fmt.Errorf("its lifetime %.40s would be read as seconds, but the column %.100q names another unit: write each lifetime with its unit, such as 30d, or say --verbatim if they are seconds", text, column)
+		return fmt.Errorf("its lifetime %.40s would be read as seconds, but the column %.100q names another unit: write each lifetime with its unit, such as 30d or 30s", text, column)
 	}
 	return nil
 }

@@ -101,7 +101,7 @@ type GroupReport struct {
 	// FailingSegment is the segment that [Copied.PostgresFailure] is about, if any.
 	FailingSegment string `json:"failingSegment,omitempty"`
 
-	// With Copied: the disks of the shard's majority will refuse additions before the outbox is full, or do so now.
+	// With Copied: the disks of the shard's majority will refuse additions before the outbox is full, or may do so now.
 	DisksFillFirst bool `json:"disksFillFirst,omitempty"`
 	DisksAreFull   bool `json:"disksAreFull,omitempty"`
 
