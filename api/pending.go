@@ -20,16 +20,19 @@ type pendingSegment struct {
 	Replaced   bool  `json:"replaced"`
 }
 
+func horizonField(into *int64) decode.Field {
+	return decode.Literal("horizon", `"horizon" must be a time in Unix seconds`, func(literal string) bool {
+		n, err := strconv.ParseUint(literal, 10, 40)
+		*into = int64(n)
+		return err == nil
+	})
+}
+
 // postPending tells a client that reads PostgreSQL itself by how much its rows may differ from some segments.
 func (x *exchange) postPending() {
 	var titles []string
 	var horizon int64
-	horizonField := decode.Literal("horizon", `"horizon" must be a time in Unix seconds`, func(literal string) bool {
-		n, err := strconv.ParseUint(literal, 10, 40)
-		horizon = int64(n)
-		return err == nil
-	})
-	if !x.readQuestion() || !x.faultless(decode.Object(x.text, "the keys are titles and horizon", decode.Names("titles", pendingTitlesMax, &titles), horizonField)) {
+	if !x.readQuestion() || !x.faultless(decode.Object(x.text, "the keys are titles and horizon", decode.Names("titles", pendingTitlesMax, &titles), horizonField(&horizon))) {
 		return
 	}
 	if slices.ContainsFunc(titles, func(title string) bool { return !x.covers([]byte(title)) }) {

@@ -72,6 +72,8 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/audience/segments", serve: (*exchange).getAudienceSegments, role: access.Read, body: true, query: query.Read | query.At | query.Limit},
 		{method: "POST", pattern: "/users/lookup", serve: (*exchange).postLookup, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "POST", pattern: "/users/lookup/audiences", serve: (*exchange).postUserAudiences, role: access.Read, body: true, query: query.Read | query.AllowEmpty, byUser: true},
+		{method: "POST", pattern: "/users/lookup/expiries", serve: (*exchange).postExpiries, role: access.Read, body: true, query: query.Read, byUser: true},
+		{method: "POST", pattern: "/users/lookup/segments", serve: (*exchange).postHoldings, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "POST", pattern: "/users/lookup/rows", serve: (*exchange).postRemains, role: access.Write, global: true, body: true, query: query.Version},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read | query.AllowEmpty, byUser: true},

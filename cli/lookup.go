@@ -2,14 +2,15 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"reflect"
 	"slices"
 
 	"github.com/spf13/cobra"
 
+	"headcount/client"
 	"headcount/tools/importer"
 	"headcount/tools/parts"
+	"headcount/tools/pipeline"
 )
 
 const lookupHelp = `The IDs are the arguments, or are in the files of --file, which are read as headcount import and headcount erase read them.
@@ -24,25 +25,8 @@ func lookupCommand() *cobra.Command {
 	var paths []string
 	r := read("lookup [ID...]", "print the segments of many users, one row for each membership",
 		func(ctx context.Context, r *reading, args []string) (any, error) {
-			ids, err := usersToLookUp(r.Command, args, flags, paths)
-			if err != nil {
-				return nil, err
-			}
-			users, err := r.headcount.Users(ctx, ids, r.options...)
-			if r.asJSON {
-				r.reply, _ = json.Marshal(map[string]any{"users": users}) // of all requests; strings and numbers cannot fail
-			}
-			rows := []string{"ID\tSEGMENT\tEXPIRES"}
-			for _, user := range users {
-				tellSuppressed(r, user)
-				if len(user.Segments) == 0 && user.SuppressedUntil == 0 {
-					r.PrintErrf("%s: the user %q is in no segment\n", r.CommandPath(), user.ID)
-				}
-				for _, s := range user.Segments {
-					rows = append(rows, user.ID+"\t"+s.Title+"\t"+showExpiry(s.Expiry))
-				}
-			}
-			return aligned(rows), err
+			r.add(client.Reply(nil))
+			return nil, withUsers(r.Command, args, flags, paths, func(ids eachID) error { return lookUp(ctx, r, ids) })
 		})
 	r.Long, r.Example = r.Short+"\n\n"+lookupHelp, lookupExample
 	r.Flags().StringArrayVar(&paths, "file", nil, "read the IDs from this `file`, folder or archive; may be repeated")
@@ -50,26 +34,86 @@ func lookupCommand() *cobra.Command {
 	return r.Command
 }
 
-// usersToLookUp returns the IDs in the arguments, or those in the files.
-func usersToLookUp(c *cobra.Command, args []string, flags listFlags, paths []string) ([]string, error) {
+// eachID calls take with some IDs, and stops at the first error.
+type eachID func(take func(id string) error) error
+
+// withUsers calls use with the IDs in the arguments, or those in the files.
+func withUsers(c *cobra.Command, args []string, flags listFlags, paths []string, use func(eachID) error) error {
 	if slices.Equal(args, []string{parts.Stdin}) {
 		args, paths = nil, append(paths, parts.Stdin)
 	}
 	switch {
 	case len(args) == 0 && len(paths) == 0:
-		return nil, wrongUsage("ID is missing: give IDs, --file, or - for standard input")
+		return wrongUsage("ID is missing: give IDs, --file, or - for standard input")
 	case len(args) == 0:
 	case len(paths) > 0 || !reflect.ValueOf(flags.file).IsZero():
-		return nil, wrongUsage("IDs in arguments are taken as they are: give either them, or --file and the flags for files")
+		return wrongUsage("IDs in arguments are taken as they are: give either them, or --file and the flags for files")
 	default:
-		return args, nil
+		return use(func(take func(string) error) (err error) {
+			for i := 0; i < len(args) && err == nil; i++ {
+				err = take(args[i])
+			}
+			return err
+		})
 	}
 	o := importer.Options{Out: c.ErrOrStderr()}
 	files, err := flags.open(c.Context(), paths, o)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer files.Close()
 	o.From, o.File = files, files.Only()
-	return importer.ReadIDs(c.Context(), o)
+	ids, err := importer.ReadIDs(c.Context(), o)
+	if err != nil {
+		return err
+	}
+	defer ids.Close()
+	return use(ids.Each)
+}
+
+const (
+	lookupUsers    = 1000 // of a request
+	lookupRequests = 4    // at once
+)
+
+// lookUp prints the users as their replies come.
+func lookUp(ctx context.Context, r *reading, ids eachID) error {
+	var out userPrinter = &userTable{to: dataOut(r.Command)}
+	if r.asJSON {
+		out = &userJSON{to: r.OutOrStdout()}
+	}
+	err := pipeline.Pipeline[[]string, []client.User]{
+		Width: lookupRequests,
+		Produce: func(_ context.Context, emit func([]string) error) error {
+			var batch []string
+			err := ids(func(id string) error {
+				if batch = append(batch, id); len(batch) < lookupUsers {
+					return nil
+				}
+				full := batch
+				batch = nil
+				return emit(full)
+			})
+			if err != nil {
+				return err
+			}
+			return emit(batch)
+		},
+		Work: func(ctx context.Context, batch []string) ([]client.User, error) {
+			return r.headcount.Users(ctx, batch, r.options...)
+		},
+		Consume: func(_ []string, users []client.User) error {
+			for _, user := range users {
+				tellSuppressed(r, user)
+				if len(user.Segments) == 0 && user.SuppressedUntil == 0 {
+					r.PrintErrf("%s: the user %q is in no segment\n", r.CommandPath(), user.ID)
+				}
+			}
+			return out.print(users)
+		},
+	}.Run(ctx)
+	if err != nil {
+		return err
+	}
+	return out.end()
 }

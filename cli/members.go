@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"iter"
 
@@ -92,10 +91,10 @@ func firstMembers(ctx context.Context, r *reading, expression string, f client.F
 
 // printIDs ends with a whole line also if the list breaks: half an ID may be another user's.
 func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
-	out := bufio.NewWriter(to)
+	out := bufio.NewWriterSize(to, 1<<16)
 	for id, err := range ids {
 		if err == nil {
-			_, err = fmt.Fprintln(out, id)
+			_, err = out.Write(append(append(out.AvailableBuffer(), id...), '\n'))
 		}
 		if err != nil {
 			return cmp.Or(err, out.Flush())

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -40,9 +41,11 @@ func tellSuppressed(r *reading, user client.User) {
 	}
 }
 
-func showExpiry(expiry client.UnixSeconds) string {
+func showExpiry(expiry client.UnixSeconds) string { return string(appendExpiry(nil, expiry)) }
+
+func appendExpiry(dst []byte, expiry client.UnixSeconds) []byte {
 	if expiry == client.Never {
-		return record.NeverText
+		return append(dst, record.NeverText...)
 	}
-	return showTime(expiry)
+	return expiry.Time().AppendFormat(dst, time.RFC3339)
 }

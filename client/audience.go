@@ -75,10 +75,15 @@ func (c *Client) audience(ctx context.Context, doing, path, expression string, o
 // ask sends a read whose question is too long for a URL. Its strings must be valid UTF-8: encoding/json would
 // replace what is not, and so ask about another name.
 func (c *Client) ask(ctx context.Context, r request, question, value any) (err error) {
-	r.method, r.contentType, r.question, r.idempotent = http.MethodPost, "application/json", true, true
 	if r.body, err = json.Marshal(question); err != nil {
 		return fmt.Errorf("%s: %w", r.doing, err)
 	}
+	return c.askEncoded(ctx, r, value)
+}
+
+// askEncoded is [Client.ask] for a request that has its body.
+func (c *Client) askEncoded(ctx context.Context, r request, value any) (err error) {
+	r.method, r.contentType, r.question, r.idempotent = http.MethodPost, "application/json", true, true
 	_, err = c.do(ctx, r, value)
 	return err
 }

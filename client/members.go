@@ -1,9 +1,9 @@
 package client
 
 import (
-	"bufio"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
 	"iter"
@@ -100,14 +100,11 @@ func (c *Client) AllMembers(ctx context.Context, expression string, options ...R
 			return
 		}
 		defer stream.Close()
-		for n, lines := 0, bufio.NewReader(stream); ; n++ {
-			var user struct{ ID string }
-			line, err := lines.ReadSlice('\n') // the buffer holds the longest ID, however it is escaped
-			if err == io.EOF && len(line) == 0 {
+		var user struct{ ID string }
+		for n, lines := 0, jsontext.NewDecoder(stream); ; n++ {
+			err := jsonv2.UnmarshalDecode(lines, &user)
+			if err == io.EOF {
 				return
-			}
-			if err == nil {
-				err = json.Unmarshal(line, &user)
 			}
 			if err != nil {
 				yield("", fmt.Errorf("the list is incomplete, ask for it again: it broke off after %d of the members: %w (the node's log may say why)", n, err))

@@ -38,18 +38,69 @@ func (m *Machine) visitHoldings(at int64, users []UserHash, titles []string, vis
 		asked[i] = st.segments[title]
 	}
 	var row []table.Membership
-	for i, user := range users {
-		key, _ := user.key()
-		if !st.lineage.had(key, len(st.lineage.cuts)) {
-			return false
-		}
+	return st.visitUsers(users, func(user int, key table.Key) {
 		row = st.tableOf(key).AppendRow(row[:0], key)
 		for _, x := range row {
 			s := st.segmentOf(x, ended)
 			if title := slices.Index(asked, s); s != nil && title >= 0 {
-				visit(i, title, st.expiryOf(x.Bucket))
+				visit(user, title, st.expiryOf(x.Bucket))
 			}
 		}
+	})
+}
+
+// Expiries returns until when each user is in the segment with the same index, or 0. See [Machine.Holdings] for at and owned.
+func (m *Machine) Expiries(at int64, users []UserHash, titles []string) (_ []int64, owned bool) {
+	expiries := make([]int64, len(users))
+	for first := 0; first < len(users); first += holdingsPerLock {
+		end := min(first+holdingsPerLock, len(users))
+		if !m.fillExpiries(at, users[first:end], titles[first:end], expiries[first:end]) {
+			return expiries, false
+		}
+	}
+	return expiries, true
+}
+
+func (m *Machine) fillExpiries(at int64, users []UserHash, titles []string, expiries []int64) (owned bool) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	st := m.mu.state
+	ended := max(st.endedBucket(at), st.watermark)
+	var found table.Place
+	return st.visitUsers(users, func(user int, key table.Key) {
+		s := st.segments[titles[user]]
+		if s == nil {
+			return
+		}
+		if st.tableOf(key).Find(&found, key, s.number); st.segmentOf(found.Membership, ended) != nil {
+			expiries[user] = st.expiryOf(found.Bucket)
+		}
+	})
+}
+
+// visitUsers calls visit for each user, once the user's row is on its way into the processor's cache. It stops, and reports
+// false, at a user whom a split has given away.
+func (st *state) visitUsers(users []UserHash, visit func(user int, key table.Key)) (owned bool) {
+	for user := range users {
+		if user%prefetchMax == 0 {
+			st.prefetchRows(users[user:min(user+prefetchMax, len(users))])
+		}
+		key, _ := users[user].key()
+		if !st.lineage.had(key, len(st.lineage.cuts)) {
+			return false
+		}
+		visit(user, key)
 	}
 	return true
+}
+
+func (st *state) prefetchRows(users []UserHash) {
+	for i := range users {
+		key, _ := users[i].key()
+		st.tableOf(key).PrefetchDirectory(key.First())
+	}
+	for i := range users {
+		key, _ := users[i].key()
+		st.tableOf(key).PrefetchLeaf(key.First())
+	}
 }

@@ -16,7 +16,16 @@ func IsControl(r rune) bool {
 
 // Line returns a text that shows as one line. A control character becomes an escape such as \u001b, and a byte that is
 // not UTF-8 one such as \xff.
-func Line(text string) string { return string(appendEscaped(nil, []byte(text), "")) }
+func Line(text string) string {
+	for i := range len(text) {
+		if !isPlain(text[i]) {
+			return string(appendEscaped(nil, []byte(text), ""))
+		}
+	}
+	return text
+}
+
+func isPlain(b byte) bool { return ' ' <= b && b <= '~' }
 
 // appendEscaped escapes all control characters but those in kept. The escapes are those of JSON, whose values
 // therefore stay the same.

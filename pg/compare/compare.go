@@ -42,7 +42,7 @@ type Row struct {
 
 // Table has one row for each membership.
 type Table interface {
-	// Next returns the next rows in the order of their IDs, and no rows at the end. They need not be of one snapshot.
+	// Next returns the next rows, in any order, and no rows at the end. They need not be of one snapshot.
 	Next(context.Context) ([]Row, error)
 	Begin(context.Context) (Snapshot, error)
 }
@@ -59,8 +59,9 @@ type Snapshot interface {
 
 // Cluster is the cluster with which a [Table] is compared.
 type Cluster interface {
-	// Rows returns the memberships of up to 1,000 users. If latest is set, they include all acknowledged writes.
-	Rows(ctx context.Context, ids []string, latest bool) ([]Row, error)
+	// Expiries returns until when the cluster has the membership of each row, or 0. If latest is set, the answer includes all
+	// acknowledged writes.
+	Expiries(ctx context.Context, rows []Row, latest bool) ([]int64, error)
 	// Census calls begin, which takes a snapshot and returns its cursors, and then counts for that snapshot.
 	Census(ctx context.Context, begin func() ([]uint64, error)) (Census, error)
 }
@@ -83,11 +84,8 @@ func (c Census) hasWritten(r Row) bool {
 	return slices.Contains(c.Written[r.ID], r.Segment) || slices.Contains(c.Written[r.ID], "")
 }
 
-// Errors of a [Cluster].
-var (
-	ErrBehind  = errors.New("PostgreSQL does not catch up")
-	ErrTooMany = errors.New("the users are in too many segments for one lookup")
-)
+// ErrBehind is an error of a [Cluster].
+var ErrBehind = errors.New("PostgreSQL does not catch up")
 
 // Options say what [Run] compares.
 type Options struct {
@@ -154,15 +152,14 @@ func (r Result) Titles(verdicts ...Verdict) (titles []string) {
 type comparison struct {
 	Options
 	Result
-	census  Census // the latest
-	lookups Lookups
-	rested  time.Time // when the next step may begin
+	census Census    // the latest
+	rested time.Time // when the next step may begin
 }
 
 // Run compares the table with the cluster: first the rows, unless o.CountsOnly is set, and then the counts. After an error, the
 // result has what was found until then.
 func Run(ctx context.Context, o Options) (_ Result, err error) {
-	c := &comparison{Options: o, Result: Result{Segments: make(map[string]*Segment)}, lookups: Lookups{Rows: o.Cluster.Rows}}
+	c := &comparison{Options: o, Result: Result{Segments: make(map[string]*Segment)}}
 	if !o.CountsOnly {
 		err = c.compareRows(ctx)
 	}

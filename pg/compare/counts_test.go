@@ -12,7 +12,7 @@ import (
 // replacing is a cluster with one steady segment, whose table always lacks the replacement of another draft.
 type replacing struct{ rounds int }
 
-func (*replacing) Rows(context.Context, []string, bool) ([]Row, error) { return nil, nil }
+func (*replacing) Expiries(context.Context, []Row, bool) ([]int64, error) { return nil, nil }
 
 func (r *replacing) Census(_ context.Context, begin func() ([]uint64, error)) (Census, error) {
 	_, err := begin()

@@ -33,8 +33,8 @@ func (c *comparison) compareRows(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		for _, r := range page {
-			if c.differs(r, held) && !draft.OfClient(r.Segment) {
+		for i, r := range page {
+			if c.differs(r, held[i]) && !draft.OfClient(r.Segment) {
 				found[key{r.ID, r.Segment}] = 0
 			}
 		}
@@ -56,39 +56,33 @@ func (c *comparison) dropExpired(page []Row) []Row {
 	return unexpired
 }
 
-// turn looks up the users of a page, and reads the next one meanwhile.
-func (c *comparison) turn(ctx context.Context, page []Row) (held map[key]int64, next []Row, err error) {
-	ids, isRead := make([]string, len(page)), false
-	for i, r := range page {
-		ids[i] = r.ID
-	}
+// turn looks up the rows of a page, and reads the next one meanwhile.
+func (c *comparison) turn(ctx context.Context, page []Row) (held []int64, next []Row, err error) {
+	isRead := false
 	err = c.step(ctx, func() error {
 		var both errgroup.Group
 		if !isRead {
 			both.Go(func() (err error) { next, err = c.Table.Next(ctx); isRead = err == nil; return err })
 		}
-		both.Go(func() (err error) { held, err = c.lookUp(ctx, ids, false); return err })
+		both.Go(func() (err error) { held, err = c.Cluster.Expiries(ctx, page, false); return err })
 		return both.Wait()
 	})
 	return held, next, err
 }
 
-// lookUp returns the expiries that the cluster has for some users, whose IDs are in order.
-func (c *comparison) lookUp(ctx context.Context, ids []string, latest bool) (map[key]int64, error) {
-	held := make(map[key]int64, len(ids))
-	return held, c.lookups.Each(ctx, ids, latest, func(r Row) { held[key{r.ID, r.Segment}] = r.Expiry })
-}
-
-// differs reports whether a row that counts ends in another bucket than its membership.
-func (c *comparison) differs(r Row, held map[key]int64) bool {
+// differs reports whether a row that counts ends in another bucket than its membership, which ends at held.
+func (c *comparison) differs(r Row, held int64) bool {
 	bucket := func(expiry int64) int64 { return (expiry + c.census.BucketSeconds - 1) / c.census.BucketSeconds }
-	return r.Expiry > c.census.At && bucket(r.Expiry) != bucket(held[key{r.ID, r.Segment}])
+	return r.Expiry > c.census.At && bucket(r.Expiry) != bucket(held)
 }
 
-// settle looks at the suspects again and again, so that writes on their way are not the cause.
+// settle looks at the suspects again and again, so that writes on their way are not the cause. The first look comes at once, and
+// counts for nothing: it clears the rows that were written since their page was read.
 func (c *comparison) settle(ctx context.Context, left suspects) error {
-	for round := 0; round < c.Rounds+writtenRounds && len(left) > 0; round++ {
-		wait.Pause(ctx, roundPause)
+	for round := 0; round <= c.Rounds+writtenRounds && len(left) > 0; round++ {
+		if round > 0 {
+			wait.Pause(ctx, roundPause)
+		}
 		differences, err := c.lookAgain(ctx, left)
 		if err != nil {
 			return err
@@ -96,7 +90,7 @@ func (c *comparison) settle(ctx context.Context, left suspects) error {
 		next := suspects{}
 		for _, d := range differences {
 			k := key{d.ID, d.Segment}
-			if next[k] = left[k]; c.census.hasWritten(d.Row) || slices.Contains(c.census.Changed, d.Segment) {
+			if next[k] = left[k]; round == 0 || c.census.hasWritten(d.Row) || slices.Contains(c.census.Changed, d.Segment) {
 				continue
 			}
 			if next[k]++; next[k] == c.Rounds {
@@ -115,13 +109,20 @@ func (c *comparison) settle(ctx context.Context, left suspects) error {
 // lookAgain returns the suspects that still differ.
 func (c *comparison) lookAgain(ctx context.Context, these suspects) (differences []Difference, _ error) {
 	var ids []string
+	var asked, rows []Row
 	for k := range these {
-		ids = append(ids, k.id)
+		ids, asked = append(ids, k.id), append(asked, Row{ID: k.id, Segment: k.segment})
 	}
 	slices.Sort(ids)
-	var held map[key]int64
-	var rows []Row
-	err := c.look(ctx, func() (err error) { held, err = c.lookUp(ctx, ids, true); return err }, func(s Snapshot) (err error) {
+	held := make(map[key]int64, len(asked))
+	lookUp := func() error {
+		expiries, err := c.Cluster.Expiries(ctx, asked, true)
+		for i, expiry := range expiries {
+			held[key{asked[i].ID, asked[i].Segment}] = expiry
+		}
+		return err
+	}
+	err := c.look(ctx, lookUp, func(s Snapshot) (err error) {
 		if c.census.Behind {
 			return ErrBehind
 		}
@@ -133,7 +134,7 @@ func (c *comparison) lookAgain(ctx context.Context, these suspects) (differences
 	}
 	for _, r := range rows {
 		k := key{r.ID, r.Segment}
-		if _, suspect := these[k]; suspect && c.differs(r, held) {
+		if _, suspect := these[k]; suspect && c.differs(r, held[k]) {
 			differences = append(differences, Difference{r, held[k]})
 		}
 	}

@@ -31,6 +31,9 @@ const expirySlack = 30
 // check calls take for the users of a batch whom both their rows and memory put into the audience. Every list gets its users from
 // here. The rows keep their say because a restored cluster may have lost an opt-out that PostgreSQL has.
 func (s *selection) check(ctx context.Context, b *batch, take Take) error {
+	if len(b.ids) == 0 {
+		return nil
+	}
 	held, err := s.holdings(ctx, b)
 	if err != nil {
 		return fmt.Errorf("the listed users could not be checked against the cluster: %w", err)

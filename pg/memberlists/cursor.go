@@ -2,11 +2,14 @@ package memberlists
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"strconv"
 
 	"github.com/jackc/pgx/v5"
+	"golang.org/x/sync/errgroup"
+
+	"headcount/pg/pgurl"
 )
 
 // fetchRowsMax bounds the memory of a stream.
@@ -16,8 +19,10 @@ const fetchRowsMax = 10_000
 type cursor struct {
 	*selection
 	numbers map[string]int // of the titles
-	batch   batch
 	sorts   bool
+
+	batch, spare *batch
+	isRead       bool // the batch has the last rows
 }
 
 // open opens the cursor of a plan. It prepares no statement, so it works through a connection pooler.
@@ -34,7 +39,7 @@ func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
-	c = &cursor{selection: s, sorts: sorts, numbers: make(map[string]int)}
+	c = &cursor{selection: s, sorts: sorts, numbers: make(map[string]int), batch: new(batch), spare: new(batch)}
 	for i, title := range s.Expr.Titles {
 		c.numbers[title] = i
 	}
@@ -43,33 +48,48 @@ func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 
 // fetch reads count rows, checks the users that they complete, and calls take for those who are listed.
 func (c *cursor) fetch(ctx context.Context, count int, take Take) error {
-	b := &c.batch
-	b.reset()
-	rows, _ := c.tx.Query(ctx, fmt.Sprintf(`FETCH %d FROM members`, count), pgx.QueryExecModeExec) // an error is in the rows too
-	defer rows.Close()
-	for ; rows.Next(); count-- {
-		values := rows.RawValues() // as text, in this mode
-		expiry, err := strconv.ParseInt(string(values[2]), 10, 64)
-		if err != nil {
-			return fmt.Errorf("reading an expiry: %w", err)
-		}
-		b.add(values[0], row{c.numbers[string(values[1])], expiry})
+	if err := c.read(ctx, count); err != nil {
+		return err
 	}
-	if c.sorts && hasState(rows.Err(), limitExceeded) {
+	c.exhausted = c.isRead
+	return c.check(ctx, c.batch, take)
+}
+
+// advance checks the users that the previous call has read, while it reads the next. So PostgreSQL need not wait for memory.
+func (c *cursor) advance(ctx context.Context, take Take) error {
+	previous := c.batch
+	if c.exhausted = c.isRead; c.isRead {
+		return c.check(ctx, previous, take)
+	}
+	var reading errgroup.Group
+	reading.Go(func() error { return c.read(ctx, fetchRowsMax) })
+	err := c.check(ctx, previous, take)
+	return cmp.Or(err, reading.Wait())
+}
+
+// read fills the other batch with the next count rows, and makes it the current one.
+func (c *cursor) read(ctx context.Context, count int) error {
+	c.spare.continueFrom(c.batch)
+	c.batch, c.spare = c.spare, c.batch
+	b := c.batch
+	fetched, err := pgurl.EachBinaryRow(ctx, c.tx, fmt.Sprintf(`FETCH %d FROM members`, count), func(values [][]byte) error {
+		b.add(values[0], row{c.numbers[string(values[1])], pgurl.ExpiryOf(values[2])})
+		return nil
+	})
+	if c.sorts && hasState(err, limitExceeded) {
+		b.continueFrom(new(batch))
 		return c.walkInstead(ctx)
 	}
-	if err := rows.Err(); err != nil {
+	if err != nil {
 		return fmt.Errorf("reading the table: %w", err)
 	}
-	if count > 0 {
-		c.exhausted = true
+	if c.isRead = fetched < count; c.isRead {
 		b.completeUser()
 	}
-	if len(b.ids) == 0 {
-		return nil
+	if len(b.ids) > 0 {
+		c.lastID = string(b.ids[len(b.ids)-1])
 	}
-	c.checked = string(b.ids[len(b.ids)-1])
-	return c.check(ctx, b, take)
+	return nil
 }
 
 // limitExceeded is the SQLSTATE for temp_file_limit.
@@ -80,10 +100,8 @@ func (c *cursor) walkInstead(ctx context.Context) error {
 	if _, err := c.tx.Exec(ctx, `ROLLBACK TO plan`); err != nil {
 		return fmt.Errorf("reading the table: %w", err)
 	}
-	walking, err := c.open(ctx, plan{walked: c.Expr.Titles})
-	if err == nil {
-		*c = *walking
-	}
+	c.sorts = false
+	_, err := c.open(ctx, plan{walked: c.Expr.Titles})
 	return err
 }
 
@@ -120,10 +138,11 @@ func (b *batch) completeUser() {
 	}
 }
 
-// reset drops the complete users.
-func (b *batch) reset() {
-	if len(b.ids) > 0 {
-		b.rows = append(b.rows[:0], b.rows[b.starts[len(b.ids)]:]...)
-	}
+// continueFrom empties the batch, and gives it the last user of the previous one, whose rows may go on.
+func (b *batch) continueFrom(previous *batch) {
 	b.ids, b.text, b.starts = b.ids[:0], b.text[:0], append(b.starts[:0], 0)
+	b.rows, b.lastID = b.rows[:0], append(b.lastID[:0], previous.lastID...)
+	if len(previous.starts) > 0 {
+		b.rows = append(b.rows, previous.rows[previous.starts[len(previous.ids)]:]...)
+	}
 }

@@ -66,7 +66,7 @@ type View struct {
 // written. It must not keep id.
 type Take func(id []byte, until int64) error
 
-// Each calls take for each user of a query, and holds one batch at a time. If they may not have been all, it then returns an
+// Each calls take for each user of a query, and holds two batches at a time. If they may not have been all, it then returns an
 // [ErrIncomplete]. It changes the planner's settings for the rest of the transaction.
 func Each(ctx context.Context, tx pgx.Tx, q Query, v View, take Take) error {
 	s, err := newSelection(ctx, tx, q, v)
@@ -75,7 +75,7 @@ func Each(ctx context.Context, tx pgx.Tx, q Query, v View, take Take) error {
 	}
 	c, err := s.openAll(ctx)
 	for err == nil && !s.exhausted {
-		err = c.fetch(ctx, fetchRowsMax, take)
+		err = c.advance(ctx, take)
 	}
 	if err != nil || s.Auditor == nil {
 		return err
@@ -96,14 +96,14 @@ type selection struct {
 	horizon int64
 	atStart []audience.Pending // of a stream: see [selection.audit]
 
-	checked   string  // the last ID that was checked; a new cursor goes on after it
-	exhausted bool    // there are no more rows
+	lastID    string  // of the users who were read; a new cursor goes on after it
+	exhausted bool    // all rows have been read and checked
 	tallies   []tally // by the number of the title
 }
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
 	table, err := pglayout.Read(ctx, tx)
-	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), checked: q.After}
+	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), lastID: q.After}
 	s.At = cmp.Or(v.At, s.began)
 	s.horizon = v.horizonAt(s.began)
 	s.tallies = make([]tally, len(q.Expr.Titles))

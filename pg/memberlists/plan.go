@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
-
-	"headcount/internal/record"
 )
 
 // plan says how to find the rows. No index has a segment's members by ID, because every new membership would pay for
@@ -69,11 +67,14 @@ const (
 	// With these settings, ORDER BY id means the primary key, and ORDER BY id || '' the index of segments and a sort.
 	sqlForce = `SET LOCAL enable_sort = off; SET LOCAL enable_seqscan = off; SET LOCAL jit = off`
 
-	sqlColumns = `segment, ceil(least(date_part('epoch', expired_segment), @never::bigint))::bigint`
+	sqlColumns = `segment, expired_segment::timestamptz`
 
 	// sqlWalk takes one title: before PostgreSQL 17, an ordered scan checks a list of them in the table, not in the index.
 	sqlWalk = `(SELECT id, ` + sqlColumns + ` FROM users WHERE segment = (@walked::text[])[%d] AND id > @after::text AND %s ORDER BY 1)`
 	sqlSort = `(SELECT id || '' AS id, ` + sqlColumns + ` FROM users WHERE segment = ANY(@sorted::text[]) AND id || '' > @after::text AND %s ORDER BY 1)`
+
+	// sqlSortOnly is sqlSort for a plan that merges nothing. It copies no ID: this collation sorts like that of the primary key, but is another.
+	sqlSortOnly = `SELECT id COLLATE "POSIX", ` + sqlColumns + ` FROM users WHERE segment = ANY(@sorted::text[]) AND id COLLATE "POSIX" > @after::text AND %s ORDER BY 1`
 
 	// sqlLookUp says BETWEEN because = would make its ORDER BY void.
 	sqlLookUp = `SELECT c.id, held.* FROM (SELECT DISTINCT id FROM (%s) AS found ORDER BY id) AS c, LATERAL (
@@ -88,11 +89,14 @@ const (
 func (s *selection) sql(p plan) (string, pgx.NamedArgs) {
 	live, cover := s.table.Unexpired(`to_timestamp(@ended::bigint)`), s.cover()
 	args := pgx.NamedArgs{
-		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.checked,
-		"ended": s.At - s.At%s.BucketSeconds, "never": int64(record.Never),
+		"titles": s.Expr.Titles, "cover": cover, "walked": p.walked, "sorted": p.sorted, "after": s.lastID,
+		"ended": s.At - s.At%s.BucketSeconds,
 	}
 	if s.Sizes == nil && p.walked == nil && len(cover) < len(s.Expr.Titles) {
 		live += fmt.Sprintf(sqlInCover, live)
+	}
+	if p.walked == nil && !p.lookUp {
+		return fmt.Sprintf(sqlSortOnly, live), args
 	}
 	var parts []string
 	for i := range p.walked {

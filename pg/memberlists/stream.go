@@ -118,7 +118,7 @@ func (s *stream) fetch() error {
 	s.stall.Stop()
 	defer s.stall.Reset(s.stallMax)
 	s.batch.Reset()
-	err := s.cursor.fetch(s.ctx, fetchRowsMax, func(id []byte, _ int64) error {
+	err := s.cursor.advance(s.ctx, func(id []byte, _ int64) error {
 		_, err := s.batch.Write(s.format.appendLine(s.batch.AvailableBuffer(), id))
 		return err
 	})

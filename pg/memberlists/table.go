@@ -12,10 +12,9 @@ import (
 )
 
 // Table checks all rows of one snapshot against the cluster's memory, by the rules of a list. Call [Table.Check] for each batch of
-// rows, in the order of their IDs, and then [Table.Audit].
+// rows, and then [Table.Audit].
 type Table struct {
 	view    View
-	lookups *compare.Lookups
 	horizon int64 // see [selection]
 
 	tallies  map[string]*tally
@@ -25,8 +24,8 @@ type Table struct {
 
 // NewTable begins the check of a snapshot that has been taken. Of the view it needs the time, the sizes of all segments and
 // the Auditor.
-func NewTable(ctx context.Context, v View, lookups *compare.Lookups) (_ *Table, err error) {
-	t := &Table{view: v, lookups: lookups, horizon: v.horizonAt(v.Now()), tallies: map[string]*tally{}, withheld: map[string]int{}}
+func NewTable(ctx context.Context, v View) (_ *Table, err error) {
+	t := &Table{view: v, horizon: v.horizonAt(v.Now()), tallies: map[string]*tally{}, withheld: map[string]int{}}
 	for title := range v.Sizes {
 		if !draft.OfClient(title) { // its rows are no memberships yet
 			t.tallies[title] = &tally{whole: true}
@@ -36,23 +35,18 @@ func NewTable(ctx context.Context, v View, lookups *compare.Lookups) (_ *Table, 
 	return t, err
 }
 
-// Check calls take for each row that the cluster confirms, and for each that has expired, which it cannot confirm.
-func (t *Table) Check(ctx context.Context, rows []compare.Row, take func(r compare.Row, confirmed bool) error) error {
-	ids := make([]string, len(rows))
-	for i, r := range rows {
-		ids[i] = r.ID
-	}
-	held := make(map[[2]string]int64, len(rows))
-	if err := t.lookups.Each(ctx, ids, true, func(r compare.Row) { held[[2]string{r.ID, r.Segment}] = r.Expiry }); err != nil {
-		return fmt.Errorf("the rows could not be checked against the cluster: %w", err)
-	}
+// Check calls take for each row that the cluster confirms, and for each that has expired, which it cannot confirm. held is the
+// answer of [compare.Cluster.Expiries] for the rows, with all acknowledged writes.
+func (t *Table) Check(rows []compare.Row, held []int64, take func(r compare.Row, confirmed bool) error) error {
 	now := t.view.Now()
-	for _, r := range rows {
-		if t.tallies[r.Segment] == nil {
-			t.tallies[r.Segment] = new(tally) // the segment is newer than the sizes, or has no members
+	for i, r := range rows {
+		found := t.tallies[r.Segment]
+		if found == nil { // the segment is newer than the sizes, or has no members
+			found = new(tally)
+			t.tallies[r.Segment] = found
 		}
-		expiry, isMember := held[[2]string{r.ID, r.Segment}]
-		t.tallies[r.Segment].note(r.Expiry > t.horizon, expiry > t.horizon, !isMember && r.Expiry > now+expirySlack)
+		isMember := held[i] > 0
+		found.note(r.Expiry > t.horizon, held[i] > t.horizon, !isMember && r.Expiry > now+expirySlack)
 		if !isMember && r.Expiry > now {
 			t.withheld[r.Segment]++
 		} else if err := take(r, isMember); err != nil {

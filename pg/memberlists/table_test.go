@@ -37,20 +37,16 @@ func TestWhatMakesATableIncomplete(t *testing.T) {
 		for id := range strings.FieldsSeq(c.memory) {
 			cluster.held[[2]string{id, "a"}] = true
 		}
-		lookups := &compare.Lookups{Rows: func(context.Context, []string, bool) (rows []compare.Row, _ error) {
-			for key := range cluster.held {
-				rows = append(rows, compare.Row{ID: key[0], Segment: key[1], Expiry: later})
-			}
-			return rows, nil
-		}}
 		view := View{Now: func() int64 { return now }, BucketSeconds: 60, Sizes: map[string]int64{"a": cluster.size("a"), drafted: 1}, Auditor: cluster}
-		table := must(NewTable(t.Context(), view, lookups))
+		table := must(NewTable(t.Context(), view))
 		var rows []compare.Row
+		var held []int64
 		for id := range strings.FieldsSeq(c.rows) {
+			held = append(held, map[bool]int64{true: later}[cluster.held[[2]string{id, "a"}]])
 			rows = append(rows, compare.Row{ID: id, Segment: "a", Expiry: later})
 		}
 		var taken []string
-		must(0, table.Check(t.Context(), rows, func(r compare.Row, _ bool) error {
+		must(0, table.Check(rows, held, func(r compare.Row, _ bool) error {
 			taken = append(taken, r.ID)
 			return nil
 		}))

@@ -15,9 +15,6 @@ import (
 	"headcount/tools/pgread"
 )
 
-// statusAgeMax is how old a node's status of another node may be.
-const statusAgeMax = 3 * time.Second
-
 // followReplacements is [exporter.followCluster], and once more if a segment was replaced during that wait. Otherwise the
 // export could fail for a replacement that its snapshot has.
 func (x *exporter) followReplacements(ctx context.Context, deadline time.Time) error {
@@ -54,12 +51,11 @@ func (x *exporter) followCluster(ctx context.Context, deadline time.Time) error 
 
 	whole := time.Now() // the copy will have all earlier writes
 
-	// After a linearizable read, some replica of each shard has applied every acknowledged write.
-	if _, err := x.memory.Replaced(ctx); err != nil {
+	if _, err := x.memory.Replaced(ctx); err != nil { // for a version with all acknowledged writes
 		return err
 	}
 	x.memory.copied = x.memory.version
-	if err := x.admit(x.waitForCopy(ctx, len(status.Nodes), deadline)); err != nil {
+	if err := x.admit(x.waitForCopy(ctx, deadline)); err != nil {
 		return err
 	}
 	// The first point of a forecast is at the cluster's time, which may differ from the clock of every machine.
@@ -143,16 +139,9 @@ func (x *exporter) checkCopy(ctx context.Context) error {
 	return nil
 }
 
-// waitForCopy waits until PostgreSQL has what any replica has applied by now.
-func (x *exporter) waitForCopy(ctx context.Context, nodes int, deadline time.Time) error {
-	if nodes > 1 {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(statusAgeMax):
-		}
-	}
-	whole, err := pgread.AwaitCopy(ctx, x.headcount, x.database, deadline)
+// waitForCopy waits until PostgreSQL has the writes that were acknowledged before the export's first linearizable read.
+func (x *exporter) waitForCopy(ctx context.Context, deadline time.Time) error {
+	whole, err := pgread.AwaitCopy(ctx, x.headcount, x.database, x.memory.copied, deadline)
 	if err == nil && !whole {
 		return memberlists.Lacking("give a longer --wait than %s, and see headcount status", x.Wait)
 	}

@@ -1,73 +1,71 @@
 package export
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
 	"io"
 	"strconv"
 	"strings"
 
-	"headcount/client"
 	"headcount/internal/csvsafe"
 	"headcount/internal/record"
+	"headcount/pg/compare"
 	"headcount/tools/source"
 )
 
-func writeLines(to io.Writer) func(source.Found) error {
-	encoder := lineEncoder(to)
-	return func(f source.Found) error { return encoder.Encode(lineOf(f.Membership)) }
+// lineWriter writes records as an import and the API read them. The line of an audience's user has no segment.
+type lineWriter struct {
+	to          io.Writer
+	hasSegments bool
+	appendCell  func(dst []byte, name string) []byte // nil for NDJSON
+	line        []byte
+	count       int
 }
 
-// line is a record as an import and the API read it. The line of an audience's user has no segment.
-type line struct {
-	ID        string             `json:"ID"`
-	Segment   string             `json:"segment,omitempty"`
-	Expiry    client.UnixSeconds `json:"expiredSegment,omitempty"`
-	ExpiresIn string             `json:"expiresIn,omitempty"`
-}
-
-func lineOf(m client.Membership) line {
-	if m.Expiry == client.Never {
-		return line{ID: m.ID, Segment: m.Segment, ExpiresIn: record.NeverText}
+// newLineWriter writes the header of a CSV at once, so that it is there without rows too.
+func (o Options) newLineWriter(to io.Writer, columns []string) (*lineWriter, error) {
+	w := &lineWriter{to: to, hasSegments: len(columns) == len(source.DefaultColumns)}
+	if !o.CSV {
+		return w, nil
 	}
-	return line{ID: m.ID, Segment: m.Segment, Expiry: m.Expiry}
-}
-
-func expiryCell(expiry client.UnixSeconds) string {
-	if expiry == client.Never {
-		return record.NeverText
-	}
-	return strconv.FormatInt(int64(expiry), 10)
-}
-
-func lineEncoder(to io.Writer) *json.Encoder {
-	encoder := json.NewEncoder(to)
-	encoder.SetEscapeHTML(false)
-	return encoder
-}
-
-func writeCSV(to io.Writer, forSpreadsheets bool) (func(source.Found) error, error) {
-	row, err := beginCSV(to, forSpreadsheets, source.DefaultColumns...)
-	return func(f source.Found) error { return row(f.Expiry, f.ID, f.Segment) }, err
-}
-
-// csvExport writes a row of names with an expiry.
-type csvExport func(expiry client.UnixSeconds, names ...string) error
-
-// beginCSV writes the header at once, so that it is there without rows too.
-func beginCSV(to io.Writer, forSpreadsheets bool, columns ...string) (csvExport, error) {
-	header, appendName := strings.Join(columns, ",")+"\n", csvsafe.AppendPlain
-	if forSpreadsheets {
-		header, appendName = "\ufeff"+source.SheetMark+header, csvsafe.AppendCell // Excel needs a byte order mark to read UTF-8
+	header := strings.Join(columns, ",") + "\n"
+	w.appendCell = csvsafe.AppendPlain
+	if o.ForSpreadsheets {
+		header, w.appendCell = "\ufeff"+source.SheetMark+header, csvsafe.AppendCell // Excel needs a byte order mark to read UTF-8
 	}
 	_, err := io.WriteString(to, header)
-	var row []byte
-	return func(expiry client.UnixSeconds, names ...string) error {
-		row = row[:0]
-		for _, name := range names {
-			row = append(appendName(row, name), ',')
-		}
-		row = append(append(row, expiryCell(expiry)...), '\n')
-		_, err := to.Write(row)
-		return err
-	}, err
+	return w, err
+}
+
+func (w *lineWriter) write(r compare.Row) error {
+	if w.appendCell == nil {
+		w.line = w.appendJSON(w.line[:0], r)
+	} else {
+		w.line = w.appendCSV(w.line[:0], r)
+	}
+	w.count++
+	_, err := w.to.Write(w.line)
+	return err
+}
+
+func (w *lineWriter) appendJSON(line []byte, r compare.Row) []byte {
+	line, _ = jsontext.AppendQuote(append(line, `{"ID":`...), r.ID) // PostgreSQL sends only valid UTF-8
+	if w.hasSegments {
+		line, _ = jsontext.AppendQuote(append(line, `,"segment":`...), r.Segment)
+	}
+	if r.Expiry == record.Never {
+		return append(line, `,"expiresIn":"`+record.NeverText+"\"}\n"...)
+	}
+	line = strconv.AppendInt(append(line, `,"expiredSegment":`...), r.Expiry, 10)
+	return append(line, "}\n"...)
+}
+
+func (w *lineWriter) appendCSV(line []byte, r compare.Row) []byte {
+	line = append(w.appendCell(line, r.ID), ',')
+	if w.hasSegments {
+		line = append(w.appendCell(line, r.Segment), ',')
+	}
+	if r.Expiry == record.Never {
+		return append(line, record.NeverText+"\n"...)
+	}
+	return append(strconv.AppendInt(line, r.Expiry, 10), '\n')
 }

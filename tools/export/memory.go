@@ -5,10 +5,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
-	"headcount/pg/compare"
-	"headcount/pg/memberlists"
 	"headcount/pg/pglayout"
-	"headcount/tools/dial"
 )
 
 // memory is the cluster as a [memberlists.Memory] and a [memberlists.Auditor], through its API.
@@ -17,7 +14,6 @@ type memory struct {
 	incarnation string
 	expression  string
 	titles      []string // of the expression
-	lookups     compare.Lookups
 
 	version  client.Version // of the last answer to Replaced
 	copied   client.Version // that the export has waited for
@@ -26,14 +22,16 @@ type memory struct {
 }
 
 func newMemory(headcount *client.Client, incarnation, expression string, titles []string) *memory {
-	return &memory{
-		headcount: headcount, incarnation: incarnation, expression: expression, titles: titles,
-		lookups: compare.Lookups{Rows: dial.Rows(headcount)},
-	}
+	return &memory{headcount: headcount, incarnation: incarnation, expression: expression, titles: titles}
 }
 
 func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
-	return memberlists.ByLookups(ctx, &m.lookups, ids, m.titles, horizon)
+	names := make([]string, len(ids))
+	for user, id := range ids {
+		names[user] = string(id)
+	}
+	bits, err := m.headcount.SegmentBits(ctx, names, m.titles, client.UnixSeconds(horizon))
+	return audience.Holdings{Titles: len(m.titles), Bits: bits}, err
 }
 
 func (m *memory) Sizes(ctx context.Context, titles []string) (map[string]int64, error) {

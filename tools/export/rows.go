@@ -5,28 +5,24 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
-	"headcount/client"
+	"headcount/internal/draft"
+	"headcount/internal/timeparse"
 	"headcount/pg/compare"
 	"headcount/pg/memberlists"
 	"headcount/pg/pglayout"
+	"headcount/tools/dial"
 	"headcount/tools/pgread"
+	"headcount/tools/pipeline"
 	"headcount/tools/source"
 )
 
-// The queries of all memberships.
-const (
-	sqlLive = `SELECT id, segment, expired_segment FROM users WHERE expired_segment > to_timestamp(%d)`
-	// The API refuses an expiry before the year 2000. An earlier expiry is exported as the start of that year, which has passed
-	// as well.
-	sqlAll = `SELECT id, segment, greatest(expired_segment, '2000-01-01Z') FROM users`
-)
-
-// batchRows is how many rows of the whole table are checked at once.
-const batchRows = 10_000
+// checksMax is how many pages of the whole table are being checked at once.
+const checksMax = 3
 
 var errHalfChanged = errors.New("a large segment is being emptied or replaced, and PostgreSQL has only a part of it: " +
 	"headcount status shows how many rows are left. Export again after that, or give a longer --wait")
@@ -96,68 +92,62 @@ func (x *exporter) checkCursors(ctx context.Context, tx pgx.Tx) error {
 
 // writeUsers returns how many users the audience had.
 func (x *exporter) writeUsers(ctx context.Context, tx pgx.Tx, to io.Writer) (n int, err error) {
-	encoder := lineEncoder(to)
-	write := func(user client.Membership) error { return encoder.Encode(lineOf(user)) }
-	if x.CSV {
-		row, err := beginCSV(to, x.ForSpreadsheets, source.AudienceColumns...)
-		if err != nil {
-			return 0, err
-		}
-		write = func(user client.Membership) error { return row(user.Expiry, user.ID) }
+	lines, err := x.newLineWriter(to, source.AudienceColumns)
+	if err != nil {
+		return 0, err
 	}
 	err = memberlists.Each(ctx, tx, x.query, x.view, func(id []byte, until int64) error {
-		n++
-		return write(client.Membership{ID: string(id), Expiry: client.UnixSeconds(until)})
+		return lines.write(compare.Row{ID: string(id), Expiry: until})
 	})
-	return n, err
+	return lines.count, err
 }
 
 // writeMemberships returns how many memberships there were.
 func (x *exporter) writeMemberships(ctx context.Context, tx pgx.Tx, to io.Writer) (n int, err error) {
-	encode := writeLines(to)
-	if x.CSV {
-		if encode, err = writeCSV(to, x.ForSpreadsheets); err != nil {
-			return 0, err
+	lines, err := x.newLineWriter(to, source.DefaultColumns)
+	if err != nil {
+		return 0, err
+	}
+	if !x.NoWait {
+		err = x.eachCheckedRow(ctx, tx, lines.write)
+		return lines.count, err
+	}
+	err = x.eachPage(ctx, tx, func(page []compare.Row) error {
+		for _, r := range page {
+			if err := lines.write(r); err != nil {
+				return err
+			}
 		}
-	}
-	write := func(r compare.Row) error {
-		n++
-		return encode(source.Found{Membership: client.Membership{ID: r.ID, Segment: r.Segment, Expiry: client.UnixSeconds(r.Expiry)}})
-	}
-	if x.NoWait {
-		err = x.eachRow(ctx, tx, write)
-	} else {
-		err = x.eachCheckedRow(ctx, tx, write)
-	}
-	return n, err
+		return nil
+	})
+	return lines.count, err
 }
 
-// eachCheckedRow is [exporter.eachRow] without the rows that the cluster contradicts.
+// eachCheckedRow calls take with the rows that the cluster does not contradict.
 func (x *exporter) eachCheckedRow(ctx context.Context, tx pgx.Tx, take func(compare.Row) error) error {
-	table, err := memberlists.NewTable(ctx, x.view, &x.memory.lookups)
+	table, err := memberlists.NewTable(ctx, x.view)
 	if err != nil {
 		return err
 	}
-	var batch []compare.Row
-	flush := func() error {
-		rows := batch
-		batch = batch[:0]
-		return table.Check(ctx, rows, func(r compare.Row, confirmed bool) error {
-			if !confirmed && !x.All {
-				return nil
+	err = pipeline.Pipeline[[]compare.Row, []int64]{
+		Width:   checksMax,
+		Produce: func(ctx context.Context, emit func([]compare.Row) error) error { return x.eachPage(ctx, tx, emit) },
+		Work: func(ctx context.Context, page []compare.Row) ([]int64, error) {
+			held, err := dial.Expiries(ctx, x.headcount, page)
+			if err != nil {
+				return nil, fmt.Errorf("the rows could not be checked against the cluster: %w", err)
 			}
-			return take(r)
-		})
-	}
-	err = x.eachRow(ctx, tx, func(r compare.Row) error {
-		if batch = append(batch, r); len(batch) < batchRows {
-			return nil
-		}
-		return flush()
-	})
-	if err == nil {
-		err = flush()
-	}
+			return held, nil
+		},
+		Consume: func(page []compare.Row, held []int64) error {
+			return table.Check(page, held, func(r compare.Row, confirmed bool) error {
+				if !confirmed && !x.All {
+					return nil
+				}
+				return take(r)
+			})
+		},
+	}.Run(ctx)
 	if err != nil {
 		return err
 	}
@@ -165,17 +155,16 @@ func (x *exporter) eachCheckedRow(ctx context.Context, tx pgx.Tx, take func(comp
 	return table.Audit(ctx, x.All, x.memory.replacedSinceSnapshot)
 }
 
-// eachRow reads the table in the order of its IDs and titles.
-func (x *exporter) eachRow(ctx context.Context, tx pgx.Tx, take func(compare.Row) error) error {
-	sql := fmt.Sprintf(sqlLive, x.view.At)
-	if x.All {
-		sql = sqlAll
+// eachPage reads the table in the order of its IDs and titles.
+func (x *exporter) eachPage(ctx context.Context, tx pgx.Tx, take func([]compare.Row) error) error {
+	clauses := `ORDER BY id::text COLLATE "C", segment::text COLLATE "C"`
+	if !x.All {
+		clauses = fmt.Sprintf(`WHERE expired_segment > to_timestamp(%d) %s`, x.view.At, clauses)
 	}
-	table := source.Table{DSN: x.DSN, Query: sql, Zone: time.UTC}
-	return table.Sorted(ctx, tx, nil, func(f source.Found) error {
-		if f.Problem != "" {
-			return fmt.Errorf("%s: %s", f.Place, f.Problem)
+	return pgread.EachPage(ctx, tx, clauses, func(page []compare.Row) error {
+		for i := range page {
+			page[i].Expiry = max(page[i].Expiry, timeparse.Earliest) // the API refuses an earlier one, and this has passed as well
 		}
-		return take(compare.Row{ID: f.ID, Segment: f.Segment, Expiry: int64(f.Expiry)})
+		return take(slices.DeleteFunc(page, func(r compare.Row) bool { return draft.OfClient(r.Segment) })) // no memberships yet
 	})
 }

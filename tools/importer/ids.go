@@ -4,29 +4,32 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"headcount/tools/source"
+	"headcount/tools/spool"
 )
 
-// idsMax bounds a lookup, which holds all IDs and their memberships until it prints them.
-const idsMax = 10_000_000
+// IDs is the IDs of a source in their order, in a temporary file if they are many. Close it.
+type IDs struct{ *spool.Spool }
 
 // ReadIDs returns the IDs of a source as [Erase] reads them, or fails if it refuses one. An empty file has none. Of the Options,
 // it uses From, File and Out.
-func ReadIDs(ctx context.Context, o Options) (ids []string, _ error) {
-	m := &importer{o: o, output: &output{to: o.Out}}
-	err := m.readUsers(ctx, func(id string) error {
-		if len(ids) == idsMax {
-			return fmt.Errorf("the input has more than %d IDs, so none was looked up: split it", idsMax)
-		}
-		ids = append(ids, strings.Clone(id)) // without the rest of its row
-		return nil
-	})
+func ReadIDs(ctx context.Context, o Options) (IDs, error) {
+	m, ids := &importer{o: o, output: &output{to: o.Out}}, IDs{spool.New(listsMemoryMax)}
+	err := m.readUsers(ctx, func(id string) error { return ids.Add("", []byte(id)) })
 	if err != nil && !errors.Is(err, source.ErrEmptyFile) {
-		return nil, err
+		ids.Close()
+		return IDs{}, err
 	}
 	return ids, nil
+}
+
+// Each calls take with each ID, and stops at the first error.
+func (ids IDs) Each(take func(id string) error) error {
+	if len(ids.Keys()) == 0 {
+		return nil
+	}
+	return ids.Read("", func(id []byte) error { return take(string(id)) })
 }
 
 // readUsers calls take with each ID of a source that gives only IDs. It reports all refused records, and then fails.

@@ -4,6 +4,7 @@ package pgread
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,7 +15,8 @@ import (
 	"headcount/pg/pgurl"
 )
 
-const lookEvery = 250 * time.Millisecond
+// The pause between two looks at the copy doubles.
+const pauseMin, pauseMax = 10 * time.Millisecond, 250 * time.Millisecond
 
 // Snapshot calls read in one snapshot, without a time limit. zone applies to timestamps without a time zone.
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
@@ -32,14 +34,14 @@ func snapshot(c *pgx.Conn, zone *time.Location) pgx.TxOptions {
 	return o
 }
 
-// AwaitCopy waits until PostgreSQL has caught up with the cluster's current state, and reports whether it did so by the
-// deadline. It does not wait for a table that the cluster does not write to.
-func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn, deadline time.Time) (bool, error) {
+// AwaitCopy waits until PostgreSQL has caught up with the cluster's status, and with a version, and reports whether it did so by the
+// deadline. A status may be a few seconds old. It does not wait for a table that the cluster does not write to.
+func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn, v client.Version, deadline time.Time) (bool, error) {
 	then, err := headcount.Cluster(ctx)
 	if err != nil {
 		return false, err
 	}
-	for then.Postgres.Configured {
+	for pause := pauseMin; then.Postgres.Configured; pause = min(2*pause, pauseMax) {
 		now, err := headcount.Cluster(ctx)
 		if err != nil {
 			return false, err
@@ -47,7 +49,7 @@ func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn
 		if slices.ContainsFunc(then.Shards, func(s client.ShardStatus) bool { return s.Leader == "" }) {
 			then = now // what a shard without a leader has is not known
 		}
-		if copied(then, now) {
+		if copied(v, then, now) {
 			if back, err := setBack(ctx, database, now); err != nil || !back {
 				return err == nil, err
 			}
@@ -58,15 +60,16 @@ func AwaitCopy(ctx context.Context, headcount *client.Client, database *pgx.Conn
 		select {
 		case <-ctx.Done():
 			return false, ctx.Err()
-		case <-time.After(lookEvery):
+		case <-time.After(pause):
 		}
 	}
 	return true, nil
 }
 
-// copied reports whether PostgreSQL has now what each shard had then.
-func copied(then, now client.ClusterStatus) bool {
+// copied reports whether PostgreSQL has now a version, and what each shard had then.
+func copied(v client.Version, then, now client.ClusterStatus) bool {
 	had := map[int]uint64{}
+	maps.Copy(had, v)
 	for _, shard := range then.Shards {
 		for _, r := range shard.Replicas {
 			had[shard.Shard] = max(had[shard.Shard], r.Index)
@@ -80,8 +83,9 @@ func copied(then, now client.ClusterStatus) bool {
 		if shard.OutboxRows > 0 && shard.PostgresIndex < had[shard.Shard] {
 			return false
 		}
+		delete(had, shard.Shard)
 	}
-	return true
+	return len(had) == 0 // or this node has yet to hear of a split
 }
 
 // setBack reports whether PostgreSQL lacks what the cluster has copied, because it was restored or

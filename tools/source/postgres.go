@@ -119,10 +119,7 @@ func (t *Table) unreadable(err error) error {
 	if said, ok := errors.AsType[*pgconn.PgError](err); ok && t.Query == "" && (said.Code == undefinedTable || said.Code == undefinedColumn) {
 		return fmt.Errorf("reading the table: %w: unless it is users (id, segment, expired_segment), select its ID, segment and expiry with --query", err)
 	}
-	if said, ok := errors.AsType[*pgconn.PgError](err); ok && said.Routine == "check_enable_rls" { // its SQLSTATE is that of any missing privilege
-		return fmt.Errorf("reading the table: %w: connect as its owner or as a role with BYPASSRLS, or add row_security=on to the URL to read only the rows that the role sees", err)
-	}
-	return fmt.Errorf("reading the table: %w", err)
+	return pgread.Unreadable(err)
 }
 
 func (t *Table) read(ctx context.Context, tx pgx.Tx, sql string, args []any, mark string, take func(Found) error) error {

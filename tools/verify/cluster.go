@@ -52,14 +52,15 @@ func (v *verifier) awaitCopy(ctx context.Context) error {
 	if !v.late {
 		deadline = deadline.Add(v.o.Wait)
 	}
-	whole, err := pgread.AwaitCopy(ctx, v.headcount, v.database, deadline)
+	whole, err := pgread.AwaitCopy(ctx, v.headcount, v.database, nil, deadline)
 	v.late = !whole
 	return err
 }
 
-// Rows implements [compare.Cluster].
-func (v *verifier) Rows(ctx context.Context, ids []string, latest bool) ([]compare.Row, error) {
-	return dial.Rows(v.headcount)(ctx, ids, latest)
+// Expiries implements [compare.Cluster].
+func (v *verifier) Expiries(ctx context.Context, rows []compare.Row, _ bool) ([]int64, error) {
+	expiries, err := dial.Expiries(ctx, v.headcount, rows)
+	return expiries, explainPrefix(err)
 }
 
 // exact is a cluster that says which memberships it has written lately.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -16,57 +17,91 @@ import (
 	"headcount/tools/source"
 )
 
-// otherTable is a [compare.Table] that is read as an import reads it. It may have no index, so all its pages come from
-// one query, on a connection of their own.
+// pages is the pages of a [compare.Table] that all come from one query, on a connection of their own.
+type pages struct {
+	next func() ([]compare.Row, error, bool)
+	stop func()
+}
+
+var errStopped = errors.New("no more rows are wanted")
+
+// newPages calls read in a snapshot, once the first page is wanted.
+func newPages(ctx context.Context, dsn string, zone *time.Location, read func(tx pgx.Tx, take func([]compare.Row) error) error) (p pages) {
+	p.next, p.stop = iter.Pull2(func(yield func([]compare.Row, error) bool) {
+		c, err := pgurl.Connect(ctx, dsn)
+		if err != nil {
+			yield(nil, err)
+			return
+		}
+		defer pgurl.End(c.Close)
+		take := func(page []compare.Row) error {
+			if !yield(page, nil) {
+				return errStopped
+			}
+			return nil
+		}
+		if err := pgread.Snapshot(ctx, c, zone, func(tx pgx.Tx) error { return read(tx, take) }); !errors.Is(err, errStopped) {
+			yield(nil, err)
+		}
+	})
+	return p
+}
+
+// copyTable is the cluster's copy. Unlike the cluster's own check, the command does not rest, so it can hold a snapshot, and read
+// the rows in the order in which they are stored.
+type copyTable struct {
+	*compare.Copy
+	pages pages
+}
+
+func newCopyTable(ctx context.Context, dsn string, database *pgx.Conn, incarnation string) copyTable {
+	start := func(ctx context.Context) (pgx.Tx, error) { return pgread.Start(ctx, database, time.UTC) }
+	read := func(tx pgx.Tx, take func([]compare.Row) error) error { return pgread.EachPage(ctx, tx, "", take) }
+	return copyTable{&compare.Copy{Incarnation: incarnation, Start: start}, newPages(ctx, dsn, time.UTC, read)}
+}
+
+func (t copyTable) Next(context.Context) ([]compare.Row, error) {
+	page, err, _ := t.pages.next()
+	return page, err
+}
+
+// otherTable is a [compare.Table] that is read as an import reads it. It may have no index.
 type otherTable struct {
 	*source.Table
 	database *pgx.Conn
-	next     func() ([]compare.Row, error, bool)
-	stop     func()
+	pages    pages
 	refused  int // rows that an import refuses, at the last reading of all
 }
 
 func newOtherTable(ctx context.Context, table *source.Table, database *pgx.Conn) *otherTable {
 	t := &otherTable{Table: table, database: database}
-	t.next, t.stop = iter.Pull2(func(yield func([]compare.Row, error) bool) {
+	t.pages = newPages(ctx, t.DSN, t.Zone, func(tx pgx.Tx, take func([]compare.Row) error) error {
 		var page []compare.Row
-		err := t.walk(ctx, func(r compare.Row) error {
+		err := otherSnapshot{t, tx}.each(ctx, nil, func(r compare.Row) error {
 			if page = append(page, r); len(page) < compare.PageRows {
 				return nil
 			}
-			if !yield(page, nil) {
-				return errStopped
-			}
+			full := page
 			page = nil
-			return nil
+			return take(full)
 		})
-		if !errors.Is(err, errStopped) {
-			yield(page, err)
+		if err != nil {
+			return err
 		}
+		return take(page)
 	})
 	return t
 }
 
 // close ends the query of the pages, and tells of the rows that were not compared.
 func (t *otherTable) close(out io.Writer) {
-	if t.stop(); t.refused > 0 {
+	if t.pages.stop(); t.refused > 0 {
 		fmt.Fprintf(out, "note: skipped %s with a NULL or an expiry that cannot be read\n", display.Counted(t.refused, "row"))
 	}
 }
 
-var errStopped = errors.New("no more rows are wanted")
-
-func (t *otherTable) walk(ctx context.Context, take func(compare.Row) error) error {
-	c, err := pgurl.Connect(ctx, t.DSN)
-	if err != nil {
-		return err
-	}
-	defer pgurl.End(c.Close)
-	return pgread.Snapshot(ctx, c, t.Zone, func(tx pgx.Tx) error { return otherSnapshot{t, tx}.each(ctx, nil, take) })
-}
-
 func (t *otherTable) Next(context.Context) ([]compare.Row, error) {
-	page, err, _ := t.next()
+	page, err, _ := t.pages.next()
 	return page, err
 }
 

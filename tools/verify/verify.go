@@ -94,8 +94,11 @@ func (v *verifier) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.Table = &compare.Copy{Incarnation: v.status.Cluster.Incarnation, Start: func(ctx context.Context) (pgx.Tx, error) { return pgread.Start(ctx, v.database, time.UTC) }}
-	if !isCopy {
+	if isCopy {
+		table := newCopyTable(ctx, v.o.DSN, v.database, v.status.Cluster.Incarnation)
+		defer table.pages.stop()
+		o.Table = table
+	} else {
 		table := newOtherTable(ctx, &source.Table{DSN: v.o.DSN, Query: v.o.Query, Zone: v.o.Zone}, v.database)
 		defer table.close(v.o.Out)
 		o.Table = table
@@ -141,10 +144,18 @@ func (v *verifier) checkSeesAll(ctx context.Context, titles []string) error {
 	}
 	for _, title := range [...]string{titles[0], titles[len(titles)-1]} {
 		if _, err := v.headcount.Count(ctx, title); statusOf(err) == http.StatusForbidden {
-			return fmt.Errorf("nothing was compared: use a token without a prefix: %w", err)
+			return explainPrefix(err)
 		}
 	}
 	return nil
+}
+
+// explainPrefix completes the error of a read that names a title.
+func explainPrefix(err error) error {
+	if statusOf(err) == http.StatusForbidden {
+		return fmt.Errorf("nothing was compared: use a token without a prefix, and with the role read: %w", err)
+	}
+	return err
 }
 
 // statusOf returns the HTTP status of a node's refusal, or 0 for any other error.

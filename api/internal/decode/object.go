@@ -72,17 +72,31 @@ func Text(key string, into *string, check func(value []byte) (reason string)) Fi
 
 // Names is an array of at most so many names.
 func Names(key string, most int, into *[]string) Field {
+	return arrayOf(key, most, func(s *scanner) { *into = append(*into, string(s.name("a name"))) })
+}
+
+// Texts is an array of at most so many strings, which need not be names. They alias the object's data.
+func Texts(key string, most int, into *[][]byte) Field {
+	return arrayOf(key, most, func(s *scanner) {
+		if *into == nil {
+			*into = make([][]byte, 0, min(most, len(s.data)/len(`"",`)))
+		}
+		*into = append(*into, s.text("a name"))
+	})
+}
+
+func arrayOf(key string, most int, readName func(*scanner)) Field {
 	return Field{key: key, read: func(s *scanner) {
 		if !s.take('[') {
 			s.fail(key, `must be an array, such as ["a","b"]`)
 		}
 		s.space()
-		for more := !s.take(']'); more && !s.failed(); {
-			if len(*into) == most {
+		for count, more := 0, !s.take(']'); more && !s.failed(); count++ {
+			if count == most {
 				s.fail(key, fmt.Sprintf("has more than %d names: send them in several requests", most))
 			}
 			s.space()
-			*into = append(*into, string(s.name("a name")))
+			readName(s)
 			s.space()
 			if more = s.take(','); !more && !s.take(']') {
 				s.fail("", "a comma or a closing bracket must follow the name")

@@ -57,6 +57,7 @@ const (
 	KindUpload   transport.Kind = 130 // a query: what the shard knows of an upload
 
 	KindHurryCopy transport.Kind = 131 // a list waits for PostgreSQL; to the shard's leader
+	KindExpiries  transport.Kind = 132 // a query: until when each of these users is in one segment
 )
 
 // Handle registers the handler for a kind of request. Requests are refused until the cluster group is open.

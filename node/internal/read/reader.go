@@ -110,6 +110,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 		peers.KindPass:         passQuery.handler(rd),
 		peers.KindBacklog:      backlogQuery.handler(rd),
 		peers.KindHoldings:     holdingsQuery.handler(rd),
+		peers.KindExpiries:     expiriesQuery.handler(rd),
 		peers.KindPending:      pendingQuery.handler(rd),
 		peers.KindUpload:       uploadQuery.handler(rd),
 		peers.KindCensus:       censusQuery.handler(rd),

@@ -41,13 +41,13 @@ func (query[Q, A]) testReply(t *testing.T)   { wantRandomUnchanged[queryReply[A]
 func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
 	for _, k := range []interface{ testRequest(*testing.T) }{
 		userQuery, usersQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, freezeQuery,
-		passQuery, holdingsQuery, uploadQuery, censusQuery, savedHistoryQuery,
+		passQuery, holdingsQuery, expiriesQuery, uploadQuery, censusQuery, savedHistoryQuery,
 	} {
 		k.testRequest(t)
 	}
 	for _, k := range []interface{ testReply(*testing.T) }{
 		userQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, audienceQuery, freezeQuery,
-		passQuery, backlogQuery, holdingsQuery, pendingQuery, uploadQuery, censusQuery, savedHistoryQuery,
+		passQuery, backlogQuery, holdingsQuery, expiriesQuery, pendingQuery, uploadQuery, censusQuery, savedHistoryQuery,
 	} {
 		k.testReply(t)
 	}
