@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"slices"
@@ -42,8 +43,12 @@ func (c *Client) Users(ctx context.Context, ids []string, options ...ReadOption)
 		var reply struct {
 			Users []User `json:"users"`
 		}
-		if err := c.ask(ctx, r, map[string][]string{"IDs": batch}, &reply); err != nil {
+		var text []byte
+		if err := c.ask(ctx, r, map[string][]string{"IDs": batch}, &text); err != nil {
 			return nil, err
+		}
+		if err := json.Unmarshal(text, &reply); err != nil { // unlike version 1, it reads the text only once
+			return nil, fmt.Errorf("%s: decoding the reply: %w", r.doing, err)
 		}
 		users = append(users, reply.Users...)
 		if r.age != nil {

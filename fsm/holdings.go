@@ -81,26 +81,19 @@ func (m *Machine) fillExpiries(at int64, users []UserHash, titles []string, expi
 // visitUsers calls visit for each user, once the user's row is on its way into the processor's cache. It stops, and reports
 // false, at a user whom a split has given away.
 func (st *state) visitUsers(users []UserHash, visit func(user int, key table.Key)) (owned bool) {
-	for user := range users {
-		if user%prefetchMax == 0 {
-			st.prefetchRows(users[user:min(user+prefetchMax, len(users))])
+	var some [prefetchMax]table.Key
+	for first := 0; first < len(users); first += prefetchMax {
+		keys := some[:min(prefetchMax, len(users)-first)]
+		for i := range keys {
+			keys[i], _ = users[first+i].key()
 		}
-		key, _ := users[user].key()
-		if !st.lineage.had(key, len(st.lineage.cuts)) {
-			return false
+		st.prefetchRows(keys)
+		for i, key := range keys {
+			if !st.lineage.had(key, len(st.lineage.cuts)) {
+				return false
+			}
+			visit(first+i, key)
 		}
-		visit(user, key)
 	}
 	return true
-}
-
-func (st *state) prefetchRows(users []UserHash) {
-	for i := range users {
-		key, _ := users[i].key()
-		st.tableOf(key).PrefetchDirectory(key.First())
-	}
-	for i := range users {
-		key, _ := users[i].key()
-		st.tableOf(key).PrefetchLeaf(key.First())
-	}
 }

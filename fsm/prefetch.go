@@ -69,6 +69,16 @@ func (st *state) prefetch(data []byte, count int) (next []upcoming, rest []byte,
 	return next, data, nil
 }
 
+// prefetchRows begins to bring the rows of a few users into the processor's cache.
+func (st *state) prefetchRows(keys []table.Key) {
+	for _, key := range keys {
+		st.tableOf(key).PrefetchDirectory(key.First())
+	}
+	for _, key := range keys {
+		st.tableOf(key).PrefetchLeaf(key.First())
+	}
+}
+
 // find returns the segment of a record, nil if there is none, and looks up the user in it. It also returns the bucket
 // in which the membership ends, 0 if there is none above the watermark.
 func (st *state) find(u *upcoming, p *table.Place) (s *segment, bucket uint32) {

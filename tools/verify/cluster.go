@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"headcount/client"
 	"headcount/internal/wait"
@@ -57,10 +60,20 @@ func (v *verifier) awaitCopy(ctx context.Context) error {
 	return err
 }
 
-// Expiries implements [compare.Cluster].
+// Expiries implements [compare.Cluster]. It asks for the two halves at once, so that the node works while the command does.
 func (v *verifier) Expiries(ctx context.Context, rows []compare.Row, _ bool) ([]int64, error) {
-	expiries, err := dial.Expiries(ctx, v.headcount, rows)
-	return expiries, explainPrefix(err)
+	var halves [2][]int64
+	var asking errgroup.Group
+	for i, half := range [...][]compare.Row{rows[:len(rows)/2], rows[len(rows)/2:]} {
+		asking.Go(func() (err error) {
+			halves[i], err = dial.Expiries(ctx, v.headcount, half)
+			return err
+		})
+	}
+	if err := asking.Wait(); err != nil {
+		return nil, explainPrefix(err)
+	}
+	return slices.Concat(halves[:]...), nil
 }
 
 // exact is a cluster that says which memberships it has written lately.

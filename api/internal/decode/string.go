@@ -15,25 +15,32 @@ func (s *scanner) text(field string) []byte {
 		s.fail(field, reasonString)
 		return nil
 	}
-	start, seen := s.at, byte(0)
-	for ; s.at < len(s.data); s.at++ {
-		b := s.data[s.at]
-		switch {
-		case b == '"':
-			value := s.data[start:s.at:s.at]
-			s.at++
-			return s.checkText(field, value, seen)
-		case b == '\\':
-			return s.escapedText(field, start)
-		case b < ' ':
-			s.fail(field, reasonRawControl)
-			return nil
-		}
-		seen |= b
+	start, rest := s.at, s.data[s.at:]
+	length, seen := 0, byte(0)
+	for ; length < len(rest) && !endsPlainText[rest[length]]; length++ {
+		seen |= rest[length]
 	}
-	s.fail(field, reasonUnterminated)
+	switch s.at += length; {
+	case length == len(rest):
+		s.fail(field, reasonUnterminated)
+	case rest[length] == '"':
+		s.at++
+		return s.checkText(field, rest[:length:length], seen)
+	case rest[length] == '\\':
+		return s.escapedText(field, start)
+	default:
+		s.fail(field, reasonRawControl)
+	}
 	return nil
 }
+
+// endsPlainText is true for the bytes that do not stand for themselves in a string.
+var endsPlainText = func() (ends [256]bool) {
+	for b := range ends {
+		ends[b] = b < ' ' || b == '"' || b == '\\'
+	}
+	return ends
+}()
 
 // checkText checks the encoding of a value. seen is all its bytes or-ed together.
 func (s *scanner) checkText(field string, value []byte, seen byte) []byte {
