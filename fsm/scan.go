@@ -5,10 +5,12 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
 	"headcount/internal/pace"
@@ -23,6 +25,9 @@ const scanWorkMax = 5 * time.Millisecond
 
 // scanHintsMax bounds the hints that a scan follows. With more, it reads the whole table.
 func (st *state) scanHintsMax() int { return 2 * st.hints.ListMax }
+
+// scanInlineHints are followed in less time than it takes to wake another processor.
+const scanInlineHints = 256
 
 // scanRanges are read at the same time. A node runs one scan for every two processors.
 var scanRanges = [...]table.Range{{Last: 1<<63 - 1}, {First: 1 << 63, Last: math.MaxUint64}}
@@ -42,6 +47,7 @@ type scan struct {
 	watched map[int]uint32 // the numbers of the segments that exist, by title
 	hinted  bool           // all users of the terms are in the leaves of hints
 	hints   []uint32
+	filters [][]uint32 // each has the hints of all users of the terms too
 
 	sizes  []int64  // by title
 	users  []int64  // by term
@@ -74,9 +80,9 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	}
 	s.terms = terms(s.sizes)
 	if c, indexed := st.indexesFor(s.terms, segments); indexed {
-		s.hinted, s.hints = true, make([]uint32, 0, c.hints)
-		for _, seg := range c.segments {
-			s.hints = seg.index.list.AppendTo(st.hints, s.hints)
+		s.hinted, s.hints = true, c.copyHints(st.hints)
+		for _, other := range st.filtersFor(s.terms, segments, c) {
+			s.filters = append(s.filters, other.copyHints(st.hints))
 		}
 	}
 	if rank {
@@ -96,6 +102,23 @@ func (st *state) indexesFor(terms []audience.Term, segments []*segment) (c cover
 	return c, c.hints <= int64(st.scanHintsMax())
 }
 
+// filterHintsMax is how many hints of another segment cost as much as the leaf of one.
+const filterHintsMax = 32
+
+// filtersFor returns further covers of an intersection, if they can spare more leaves than their hints cost.
+func (st *state) filtersFor(terms []audience.Term, segments []*segment, chosen cover) (filters []cover) {
+	if len(terms) != 1 || terms[0].Op != audience.And {
+		return nil
+	}
+	room := min(filterHintsMax*chosen.hints, int64(st.scanHintsMax())-chosen.hints)
+	for _, arg := range terms[0].Args {
+		if c := coverOf(arg, false, segments); c.hints <= room && !slices.Equal(c.segments, chosen.segments) {
+			filters, room = append(filters, c), room-c.hints
+		}
+	}
+	return filters
+}
+
 // isQuick reports whether a scan that began now would follow indexes. See [Machine.beginScan] for the terms.
 func (m *Machine) isQuick(titles []string, terms func(sizes []int64) []audience.Term) bool {
 	m.mu.RLock()
@@ -112,10 +135,15 @@ func (m *Machine) isQuick(titles []string, terms func(sizes []int64) []audience.
 
 // run runs the parts, and adds up what they have counted.
 func (s *scan) run(ctx context.Context) error {
+	s.prepareHints()
 	errs := make([]error, len(s.parts))
 	var running sync.WaitGroup
 	for i, p := range s.parts {
-		running.Go(func() { errs[i] = p.run(ctx) })
+		if s.hinted && len(s.hints) <= scanInlineHints {
+			errs[i] = p.run(ctx)
+		} else {
+			running.Go(func() { errs[i] = p.run(ctx) })
+		}
 	}
 	running.Wait()
 	s.users, s.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
@@ -134,9 +162,18 @@ func addTo(sums, more []int64) {
 	}
 }
 
-// hintsIn returns the hints of a range, sorted.
+// prepareHints drops the hints that a filter lacks, and sorts the others.
+func (s *scan) prepareHints() {
+	defer s.noteWork(time.Now())
+	for _, filter := range s.filters {
+		s.hints = hints.Intersect(s.hints, filter)
+	}
+	s.hints, s.filters = hints.Sorted(s.hints), nil
+}
+
+// hintsIn returns the hints of a range.
 func (s *scan) hintsIn(keys table.Range) []uint32 {
-	hints := slices.DeleteFunc(slices.Clone(s.hints), func(hint uint32) bool { return !keys.Has(firstOf(hint)) })
-	slices.Sort(hints)
-	return hints
+	begin := sort.Search(len(s.hints), func(i int) bool { return firstOf(s.hints[i]) >= keys.First })
+	end := sort.Search(len(s.hints), func(i int) bool { return firstOf(s.hints[i]) > keys.Last })
+	return s.hints[begin:end]
 }

@@ -31,8 +31,11 @@ type scanPart struct {
 func (p *scanPart) run(ctx context.Context) error {
 	s, began := p.scan, time.Now()
 	defer p.view.close()
-	p.hints = s.hintsIn(p.view.Unread())
+	if p.hints = s.hintsIn(p.view.Unread()); s.hinted && len(p.hints) == 0 {
+		return ctx.Err()
+	}
 	p.sieve, p.sets = table.NewSieve(len(s.sizes), s.numbers, s.after), newUserSets(len(s.sizes))
+	defer p.sieve.Release()
 	for title, number := range s.watched {
 		p.sieve.Watch(title, number)
 	}

@@ -3,6 +3,7 @@ package fsm
 import (
 	"math/bits"
 
+	"headcount/fsm/internal/hints"
 	"headcount/fsm/internal/table"
 	"headcount/internal/audience"
 )
@@ -64,6 +65,14 @@ func (u *userSets) evaluateAt(depth int, t audience.Term, users int) *userSet {
 type cover struct {
 	segments []*segment
 	hints    int64
+}
+
+func (c cover) copyHints(from *hints.Memory) []uint32 {
+	all := make([]uint32, 0, c.hints)
+	for _, s := range c.segments {
+		all = s.index.list.AppendTo(from, all)
+	}
+	return all
 }
 
 // noCover stands for the whole table. Its cost is above that of any cover, and a sum of such does not overflow.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"reflect"
+	"sync"
 	"syscall"
 	"time"
 )
@@ -21,25 +22,25 @@ func UntilDisconnect(c net.Conn) (ctx context.Context, stop func()) {
 	if !ok {
 		return ctx, cancel // nothing to look at, as in a test without a connection
 	}
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		tick := time.NewTicker(disconnectInterval)
-		defer tick.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-tick.C:
-			}
-			if disconnected(socket) {
-				cancel()
-			}
+	var mu sync.Mutex // so that no look outlasts stop
+	var timer *time.Timer
+	look := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		if ctx.Err() != nil || disconnected(socket) {
+			cancel()
+			return
 		}
-	}()
+		timer.Reset(disconnectInterval)
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	timer = time.AfterFunc(disconnectInterval, look)
 	return ctx, func() {
+		mu.Lock()
+		defer mu.Unlock()
 		cancel()
-		<-watched
+		timer.Stop()
 	}
 }
 

@@ -14,6 +14,9 @@ import (
 // Text appends text as a JSON string. Bytes that are not UTF-8 would make the
 // reply invalid, so they become U+FFFD.
 func Text(dst []byte, text string) []byte {
+	if isPlain(text) {
+		return append(append(append(dst, '"'), text...), '"')
+	}
 	if !utf8.ValidString(text) {
 		text = strings.ToValidUTF8(text, "\uFFFD")
 	}
@@ -30,6 +33,16 @@ func Text(dst []byte, text string) []byte {
 		}
 	}
 	return append(dst, '"')
+}
+
+// isPlain reports whether a text is ASCII that needs no escape.
+func isPlain(text string) bool {
+	for i := range len(text) {
+		if b := text[i]; b < ' ' || b >= utf8.RuneSelf || b == '"' || b == '\\' {
+			return false
+		}
+	}
+	return true
 }
 
 // options leave what a marshaler has written as it is.

@@ -22,6 +22,15 @@ func Segment(dst []byte, s node.SegmentCount) []byte {
 	return append(Number(dst, `,"usersCount":`, s.UsersCount), '}')
 }
 
+// Audience appends the count of an audience, and its ranking unless that is nil.
+func Audience(dst []byte, counted node.Audience, ranking Segments) []byte {
+	dst = Number(dst, `{"usersCount":`, counted.UsersCount)
+	if ranking != nil {
+		dst = ranking.Append(append(dst, `,"segments":`...))
+	}
+	return append(array(append(dst, `,"emptySegments":`...), counted.Empty, Text), '}')
+}
+
 // User appends a user with the memberships of the segments that have a prefix.
 func User(dst, id []byte, memberships []fsm.Membership, prefix string) []byte {
 	dst = Text(append(dst, `{"ID":`...), string(id))

@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/binary"
+	"sync"
 	"unsafe"
 )
 
@@ -35,11 +36,24 @@ type Sieve struct {
 	mask, buckets, segments, least, segmentShift, userShift, width uint64
 }
 
+// sieves spares a scan of a few leaves the allocation of an offset for every segment.
+var sieves = sync.Pool{New: func() any { return new(Sieve) }}
+
 // NewSieve returns a sieve with so many sets, for leaves whose segments are below numbers, and whose memberships count
 // if they end after a bucket.
 func NewSieve(sets, numbers int, after uint32) *Sieve {
+	s := sieves.Get().(*Sieve)
 	// The segments that are in no set share the first marks, which nobody reads.
-	return &Sieve{after: after, marks: make([]byte, (1+sets)*marksBytesUsual), stride: marksBytesUsual, offset: make([]uint32, numbers)}
+	*s = Sieve{after: after, marks: zeroed(s.marks, (1+sets)*marksBytesUsual), stride: marksBytesUsual, offset: zeroed(s.offset, numbers)}
+	return s
+}
+
+func zeroed[T any](old []T, length int) []T { return append(old[:0], make([]T, length)...) }
+
+// Release gives the sieve's memory to a later one. The sieve must not be used again.
+func (s *Sieve) Release() {
+	s.leaves = nil
+	sieves.Put(s)
 }
 
 // Watch makes a set collect the users of a segment.
