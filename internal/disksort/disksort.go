@@ -1,5 +1,5 @@
 // Package disksort sorts more records than fit into memory, by merging sorted runs in a temporary file. A node sorts
-// lists with it, because PostgreSQL may have no room for that. It takes 8 MiB of memory, and 0.2% of the records' size.
+// lists with it, because PostgreSQL may have no room for that. It takes about 10 MiB of memory, and 0.2% of the records' size.
 package disksort
 
 import (
@@ -14,6 +14,7 @@ import (
 	"os"
 	"slices"
 
+	"headcount/internal/keysort"
 	"headcount/internal/resource"
 )
 
@@ -67,7 +68,7 @@ func (s *Sorter) writeRun() (err error) {
 	if err := s.checkRoom(); err != nil {
 		return err
 	}
-	slices.SortFunc(s.items, func(a, b item) int {
+	s.items = keysort.Sort(s.items, func(it item) uint64 { return it.key }, func(a, b item) int {
 		if a.key != b.key {
 			return cmp.Compare(a.key, b.key)
 		}

@@ -95,7 +95,9 @@ func (mt *maintainer) list(ctx context.Context, s seeding, to *disksort.Sorter) 
 			Arguments: []any{s.Title, s.After, s.Since},
 			FetchRows: pieceRows,
 		}
-		var stored, id []byte
-		return members.ForEachRow(ctx, tx, []any{&stored, &id}, func() error { return to.Add(0, slices.Concat(stored, []byte{0}, id)) })
+		return members.EachBinaryRow(ctx, tx, func(values [][]byte) error {
+			stored, id := values[0], values[1]
+			return to.Add(0, slices.Concat(stored, []byte{0}, id))
+		})
 	})
 }

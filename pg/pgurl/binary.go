@@ -29,6 +29,16 @@ func EachBinaryRow(ctx context.Context, tx pgx.Tx, sql string, visit func(values
 	return count, cmp.Or(err, unread)
 }
 
+// AppendElements appends the values of an array in the binary format, which has one dimension and no NULL. The array itself may be NULL.
+func AppendElements(dst [][]byte, array []byte) [][]byte {
+	const headerBytes, lengthBytes = 20, 4
+	for rest := array[min(len(array), headerBytes):]; len(rest) > 0; {
+		end := lengthBytes + binary.BigEndian.Uint32(rest)
+		dst, rest = append(dst, rest[lengthBytes:end]), rest[end:]
+	}
+	return dst
+}
+
 // ExpiryOf converts a timestamptz in the binary format to Unix seconds, rounded up, from 0 to [record.Never]. Another program may have
 // written an expiry that has a fraction or is infinite.
 func ExpiryOf(value []byte) int64 {

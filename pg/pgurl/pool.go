@@ -55,6 +55,7 @@ func OpenPool(address string, o PoolOptions) (*Pool, error) {
 	}
 	config.AfterConnect = func(_ context.Context, conn *pgx.Conn) error {
 		p.open.add(conn)
+		registerArrays(conn.TypeMap())
 		return nil
 	}
 	if p.Session, err = SetUp(config.ConnConfig, o.Limits); err != nil {

@@ -25,28 +25,33 @@ type lists struct {
 	records int64
 	latest  source.Found // the record with the latest expiry
 	encoded []byte
+	now     client.UnixSeconds
 }
 
 type list struct {
 	records uint64
-	peopled bool // it has a membership that lasts
+	lasting uint64 // its records of memberships that last
 	removes bool
-	place   string // of its last record
+	place   string // of its last record, without the number
 }
 
-func newLists() *lists { return &lists{spool: spool.New(listsMemoryMax), byTitle: map[string]*list{}} }
+func newLists() *lists {
+	return &lists{spool: spool.New(listsMemoryMax), byTitle: map[string]*list{}, now: client.At(time.Now())}
+}
 
 // add keeps a record. Of its place it keeps only what differs from the last, which leaves out the name of the file.
 func (l *lists) add(f *source.Found) error {
-	to, place := l.byTitle[f.Segment], entryOf(f).place.String()
+	to, place := l.byTitle[f.Segment], f.Place
 	if to == nil {
 		if len(l.byTitle) == listsMax {
-			return fmt.Errorf("%s: there are more than %d segments, which is more than a cluster can hold: check with --dry-run which column is read as the segment", place, listsMax)
+			return fmt.Errorf("%s: there are more than %d segments, which is more than a cluster can hold: check with --dry-run which column is read as the segment", entryOf(f).place, listsMax)
 		}
 		to = &list{}
 		l.byTitle[f.Segment] = to
 	}
-	to.peopled = to.peopled || lasts(f, client.At(time.Now()))
+	if lasts(f, l.now) {
+		to.lasting++
+	}
 	to.removes = to.removes || f.Remove
 	if !f.Remove && f.Expiry > l.latest.Expiry && f.Expiry != client.Never {
 		l.latest = *f
@@ -63,7 +68,7 @@ func (l *lists) add(f *source.Found) error {
 	if f.Remove {
 		b[0] = 1
 	}
-	for _, n := range [...]int64{int64(f.Expiry), int64(shared), int64(len(f.ID))} {
+	for _, n := range [...]int64{int64(f.Expiry), f.Line, int64(shared), int64(len(f.ID))} {
 		b = binary.AppendVarint(b, n)
 	}
 	l.encoded = append(append(b, f.ID...), place[shared:]...)
@@ -76,7 +81,7 @@ func (l *lists) checkPeopled() error {
 		return fmt.Errorf("%w, because the input has no memberships: %s", errNobodyLeft, adviceEmpty)
 	}
 	for _, title := range l.spool.Keys() {
-		if !l.byTitle[title].peopled {
+		if l.byTitle[title].lasting == 0 {
 			return fmt.Errorf("%w in %q, because all its records are expired or removals: %s", errNobodyLeft, title, adviceEmpty)
 		}
 	}
@@ -93,8 +98,9 @@ func (l *lists) read(title string, take func(*source.Found) error) error {
 			b = b[size:]
 			return n
 		}
-		expiry, shared, idBytes := number(), number(), number()
-		f.Expiry, f.ID, f.Place = client.UnixSeconds(expiry), string(b[:idBytes]), f.Place[:shared]+string(b[idBytes:])
+		expiry, line, shared, idBytes := number(), number(), number(), number()
+		f.Expiry, f.ID = client.UnixSeconds(expiry), string(b[:idBytes])
+		f.Place, f.Line = f.Place[:shared]+string(b[idBytes:]), line
 		return take(f)
 	})
 }

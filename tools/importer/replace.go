@@ -98,7 +98,8 @@ func (m *importer) checkLists(ctx context.Context, lists *lists, titles []string
 	if err := m.tryReplacing(ctx, titles[0]); err != nil {
 		return err
 	}
-	if err := m.checkShrinks(ctx, lists); err != nil {
+	// A single list is replaced only after [importer.compare], so it needs no exact count to leave the cluster as it was.
+	if err := m.checkShrinks(ctx, lists, len(titles) == 1); err != nil {
 		return interrupted(ctx, err)
 	}
 	if len(titles) == 1 || lists.latest.Expiry == 0 { // a single segment is not replaced either if one of its expiries is refused

@@ -66,8 +66,9 @@ type losses struct {
 
 func (m *importer) allowsAnyShrink() bool { return m.o.MaxShrink != nil && *m.o.MaxShrink == AnyShrink }
 
-// checkShrinks fails if one of the lists is too short for its segment.
-func (m *importer) checkShrinks(ctx context.Context, lists *lists) error {
+// checkShrinks fails if one of the lists is too short for its segment. With isCheckedAgain, it takes a list's records for distinct
+// members if they suffice, because counting those takes as long as reading the source.
+func (m *importer) checkShrinks(ctx context.Context, lists *lists, isCheckedAgain bool) error {
 	if m.allowsAnyShrink() {
 		return nil
 	}
@@ -77,7 +78,10 @@ func (m *importer) checkShrinks(ctx context.Context, lists *lists) error {
 	}
 	for _, s := range segments {
 		if lists.byTitle[s.Title] == nil || allowedShrink(s.UsersCount, m.o.MaxShrink) == AnyShrink {
-			continue // counting a list takes a pass over it
+			continue
+		}
+		if isCheckedAgain && CheckShrink(s.Title, s.UsersCount, lists.byTitle[s.Title].lasting, m.o.MaxShrink) == nil {
+			continue
 		}
 		after, err := lists.members(s.Title)
 		if err != nil {
@@ -100,7 +104,7 @@ func (m *importer) checkShrinksDry(ctx context.Context, lists *lists) (err error
 		return err
 	}
 	defer m.headcount.Close()
-	return m.checkShrinks(ctx, lists)
+	return m.checkShrinks(ctx, lists, false)
 }
 
 // compare returns how a segment would change if its draft replaced it, and fails if that is beyond [Options.MaxShrink].

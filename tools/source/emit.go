@@ -104,7 +104,7 @@ func (e *emitter) stop(r *rawRecord, err error) error {
 
 func (e *emitter) locate(found *Found, line int, number int64) {
 	if found.Place, found.Mark = e.place, e.file.markPrefix; e.file.labelled && line > 0 {
-		found.line, found.number = int64(line), number
+		found.Line, found.number = int64(line), number
 		return
 	}
 	found.Place += strconv.Itoa(line)

@@ -40,8 +40,8 @@ type Found struct {
 
 	Note string // how the source is read, from here on; "": as before
 
-	// The numbers that end Place and Mark, while [ReadLabelled] leaves them out. Else line is 0.
-	line, number int64
+	// The numbers that end Place and Mark, while [ReadLabelled] leaves them out. Else Line is 0.
+	Line, number int64
 }
 
 // Label is a record's place, which messages show, or its mark, from which reading can resume.
@@ -59,10 +59,10 @@ func (l Label) String() string {
 
 // Labels returns the place and the mark of a record.
 func Labels(f *Found) (place, mark Label) {
-	if f.line == 0 {
+	if f.Line == 0 {
 		return Label{f.Place, -1}, Label{f.Mark, -1}
 	}
-	return Label{f.Place, f.line}, Label{f.Mark, f.number}
+	return Label{f.Place, f.Line}, Label{f.Mark, f.number}
 }
 
 // ReadLabelled is [Source.Read] for a caller that takes places and marks from [Labels]. Few labels are ever used, and

@@ -46,6 +46,9 @@ func (s *Spool) Add(key string, record []byte) error {
 		s.groups[key] = g
 	}
 	before := len(g.recent)
+	if cap(g.recent)-before <= len(record) {
+		g.recent = slices.Grow(g.recent, min(before, s.memoryMax-s.inMemory)+len(record)) // append would copy it five times over
+	}
 	g.recent = append(binary.AppendUvarint(g.recent, uint64(len(record))), record...)
 	if s.inMemory += len(g.recent) - before; s.inMemory <= s.memoryMax {
 		return nil

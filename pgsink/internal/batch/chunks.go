@@ -44,7 +44,7 @@ func (r Rows) ChunkDrafts(chosen func(title string, rows int) bool) (chunks []Ch
 		if to == nil || !isText(id) {
 			to = &others
 		}
-		to.take(r, i)
+		to.take(&r, i)
 	}
 	for title, rows := range byTitle {
 		chunks = append(chunks, Chunk{title, *rows})

@@ -8,6 +8,7 @@ import (
 	"unsafe"
 
 	"headcount/fsm"
+	"headcount/internal/keysort"
 )
 
 // Effect is what a batch does to the table: at most one erase per ID, one delete and one put per
@@ -53,7 +54,7 @@ func Fold(records []fsm.Record) Effect {
 			live = append(live, position{at: int32(i)})
 		}
 	}
-	sortByKey(records, live)
+	live = sortByKey(records, live)
 	f.Puts.IDs = make([]string, 0, len(live))
 	f.Puts.Segments = make([]string, 0, len(live))
 	f.Puts.Expiries = make([]int64, 0, len(live))
@@ -99,10 +100,10 @@ type position struct {
 	at     int32
 }
 
-// sortByKey sorts positions by their records' keys, and the positions of one key in log order.
-func sortByKey(records []fsm.Record, live []position) {
+// sortByKey returns the positions in the order of their records' keys, and the positions of one key in log order.
+func sortByKey(records []fsm.Record, live []position) []position {
 	if len(live) == 0 {
-		return
+		return nil
 	}
 	// IDs often begin alike, so the prefix is taken after what all of them share.
 	first := records[live[0].at].ID
@@ -120,7 +121,7 @@ func sortByKey(records []fsm.Record, live []position) {
 		copy(prefix[:], records[live[i].at].ID[shared:])
 		live[i].prefix = binary.BigEndian.Uint64(prefix[:])
 	}
-	slices.SortFunc(live, func(a, b position) int {
+	return keysort.Sort(live, func(p position) uint64 { return p.prefix }, func(a, b position) int {
 		if a.prefix != b.prefix {
 			return cmp.Compare(a.prefix, b.prefix)
 		}

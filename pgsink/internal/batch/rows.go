@@ -14,7 +14,13 @@ type Rows struct {
 	Segments []string // not for erases
 	Expiries []int64  // Unix seconds; puts only
 	Exact    bool     // the puts also make an expiry earlier
+
+	// Locations has, for deletions from a single segment, where PostgreSQL had the rows a while ago. It may be nil.
+	Locations []Location
 }
+
+// Location is a row's ctid: its page times 65,536, plus its number in that page.
+type Location int64
 
 // Len counts the rows.
 func (r Rows) Len() int { return len(r.IDs) }
@@ -38,10 +44,24 @@ func (r *Rows) Add(op fsm.Op, id, segment string, expiry int64) {
 	}
 }
 
+// AddLocated appends a deletion with its location.
+func (r *Rows) AddLocated(id, segment string, at Location) {
+	r.Add(fsm.OpDelete, id, segment, 0)
+	r.Locations = append(r.Locations, at)
+}
+
 // take appends row i of other rows.
-func (r *Rows) take(other Rows, i int) {
-	one := other.Part(i, i+1)
-	r.IDs, r.Segments, r.Expiries = append(r.IDs, one.IDs...), append(r.Segments, one.Segments...), append(r.Expiries, one.Expiries...)
+func (r *Rows) take(other *Rows, i int) {
+	r.IDs = append(r.IDs, other.IDs[i])
+	if other.Op != fsm.OpErase {
+		r.Segments = append(r.Segments, other.Segments[i])
+	}
+	if other.Op == fsm.OpPut {
+		r.Expiries = append(r.Expiries, other.Expiries[i])
+	}
+	if other.Locations != nil {
+		r.Locations = append(r.Locations, other.Locations[i])
+	}
 }
 
 // Partition separates the rows whose indexes match from the others.
@@ -50,9 +70,9 @@ func (r Rows) Partition(matches func(i int) bool) (matching, others Rows) {
 	matching.Exact, others.Exact = r.Exact, r.Exact
 	for i := range r.IDs {
 		if matches(i) {
-			matching.take(r, i)
+			matching.take(&r, i)
 		} else {
-			others.take(r, i)
+			others.take(&r, i)
 		}
 	}
 	return matching, others
@@ -66,6 +86,9 @@ func (r Rows) Part(from, to int) Rows {
 	}
 	if r.Op == fsm.OpPut {
 		r.Expiries = r.Expiries[from:to]
+	}
+	if r.Locations != nil {
+		r.Locations = r.Locations[from:to]
 	}
 	return r
 }

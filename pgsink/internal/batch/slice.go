@@ -1,6 +1,8 @@
 package batch
 
 import (
+	"hash/maphash"
+
 	"headcount/fsm"
 	"headcount/pg/feed"
 )
@@ -27,7 +29,7 @@ func (b Batch) Slices(n int, now int64) []Slice {
 		return []Slice{b.fold()}
 	}
 	var all []Slice
-	before := footprint{keys: make(map[Key]bool, len(b.Records)), users: make(map[string]bool, len(b.Records))}
+	before := footprint{keys: make(map[uint64]bool, len(b.Records)), users: make(map[uint64]bool, len(b.Records))}
 	late, earlyMax := 0, 0
 	for rest := b.foldRenewals(now); !rest.IsEmpty(); n-- {
 		var first Batch
@@ -50,13 +52,14 @@ func (b Batch) Slices(n int, now int64) []Slice {
 // ahead of the cursor, which gives no event, alters no list, and does no harm if it is done again.
 func (b Batch) foldRenewals(now int64) Batch {
 	folded := Batch{Records: make([]fsm.Record, 0, len(b.Records))}
-	last := make(map[Key]int, len(b.Records)) // positions in folded.Records
-	lastErase := make(map[string]int)         // likewise, by ID
+	last := make(map[uint64]int, len(b.Records)) // positions in folded.Records, by the hash of the key
+	lastErase := make(map[string]int)            // likewise, by ID
 	for e, records := range b.All() {
 		begin := len(folded.Records)
 		for _, r := range records {
 			key := Key{Text(r.ID), Text(r.Segment)}
-			if at, recurs := last[key]; recurs && r.Op == fsm.OpPut && at >= lastErase[key.ID] {
+			_, hash := key.hashes()
+			if at, recurs := last[hash]; recurs && r.Op == fsm.OpPut && at >= lastErase[key.ID] && sameKey(&r, &folded.Records[at]) {
 				if earlier := &folded.Records[at]; earlier.Op == fsm.OpPut && earlier.Expiry > max(now, e.Time) {
 					earlier.Expiry = max(earlier.Expiry, r.Expiry)
 					continue
@@ -65,7 +68,7 @@ func (b Batch) foldRenewals(now int64) Batch {
 			if r.Op == fsm.OpErase {
 				lastErase[key.ID] = len(folded.Records)
 			}
-			last[key] = len(folded.Records)
+			last[hash] = len(folded.Records)
 			folded.Records = append(folded.Records, r)
 		}
 		e.records = len(folded.Records) - begin
@@ -74,16 +77,26 @@ func (b Batch) foldRenewals(now int64) Batch {
 	return folded
 }
 
-// footprint is what some slices write.
-type footprint struct {
-	keys  map[Key]bool
-	users map[string]bool
+var seed = maphash.MakeSeed()
+
+// hashes returns the hashes of the user and of the whole key. They are equal for an erasure. A map of hashes takes a third of the time
+// of a map of strings.
+func (k Key) hashes() (user, key uint64) {
+	user = maphash.String(seed, k.ID)
+	if k.Segment == "" {
+		return user, user
+	}
+	return user, user + 31*maphash.String(seed, k.Segment)
 }
+
+// footprint has the hashes of what some slices write. Two keys with one hash only make a row wait that need not.
+type footprint struct{ keys, users map[uint64]bool }
 
 func (f footprint) add(e Effect) {
 	for _, rows := range e.InOrder() {
-		for i, id := range rows.IDs {
-			f.keys[rows.Key(i)], f.users[id] = true, true
+		for i := range rows.IDs {
+			user, key := rows.Key(i).hashes()
+			f.keys[key], f.users[user] = true, true
 		}
 	}
 }
@@ -94,9 +107,9 @@ func (f footprint) conflicts(e Effect) (late, recurring map[Key]bool) {
 	for _, rows := range e.InOrder() {
 		for i, id := range rows.IDs {
 			key, erasure := rows.Key(i), Key{ID: id}
-			switch {
-			case !f.users[id]:
-			case key == erasure || late[erasure] || f.keys[erasure] || f.keys[key]:
+			switch user, hash := key.hashes(); {
+			case !f.users[user]:
+			case key == erasure || late[erasure] || f.keys[user] || f.keys[hash]:
 				late[key] = true
 			default:
 				recurring[key] = true

@@ -15,6 +15,7 @@ import (
 	"slices"
 
 	"headcount/internal/disksort"
+	"headcount/pgsink/internal/batch"
 )
 
 // Absent stands for the expiry of a user who is no member.
@@ -23,7 +24,8 @@ const Absent = -1
 // Member is a user whose membership differs between two segments.
 type Member struct {
 	ID       string
-	Old, New int64 // expiries
+	Old, New int64          // expiries
+	Location batch.Location // of the old row, if there is one
 }
 
 // source says where a row is from. The rows of a user are merged in this order.
@@ -32,19 +34,26 @@ type source byte
 const (
 	newChunk source = iota // its expiry is Absent if the user has left
 	newRow
-	oldRow
+	oldRefused // a put in the table quarantine
+	oldRow     // these are read last
 )
 
 // Diff is the difference of two segments in one shard.
 type Diff struct {
 	Left int // members that [Diff.Take] has yet to return
 
-	// The numbers of the old segment's chunks that have only members of the shard, and of the chunks that also have members of
-	// other shards.
-	OwnChunks, SharedChunks []int64
+	OldChunks, NewChunks Chunks
 
 	byUser, inOrder *disksort.Sorter
+	hasOthers       bool // byUser has records, with which the old rows must be merged
+	hasPuts         bool
 	record          []byte
+}
+
+// Chunks holds the numbers of a draft's chunks that have members of the shard.
+type Chunks struct {
+	Own    []int64
+	Shared []int64 // these also have members of other shards
 }
 
 func newDiff(dir string) *Diff { return &Diff{byUser: disksort.New(dir), inOrder: disksort.New(dir)} }
@@ -57,11 +66,12 @@ func (d *Diff) Close() {
 
 var seed = maphash.MakeSeed()
 
-// A record of byUser has the length of an ID, the ID, a source, an order and an expiry. A record of inOrder has an ID and two
-// expiries.
+// A record of byUser has the length of an ID, the ID, a source, an order and an expiry. A record of inOrder has an ID, two
+// expiries and a location.
 const (
-	lengthBytes = 4
-	pairBytes   = 16
+	lengthBytes   = 4
+	pairBytes     = 16
+	locationBytes = 8
 )
 
 func appendPair(record []byte, a, b int64) []byte {
@@ -75,13 +85,25 @@ func cutPair(record []byte) (rest []byte, a, b int64) {
 
 // add takes a row. order is the number of its chunk, or its location in the table.
 func (d *Diff) add(id []byte, from source, order, expiry int64) error {
+	if from == oldRow && !d.hasOthers {
+		return d.addDifference(id, expiry, Absent, order)
+	}
+	d.hasOthers = true
 	d.record = append(binary.BigEndian.AppendUint32(d.record[:0], uint32(len(id))), id...)
 	d.record = appendPair(append(d.record, byte(from)), order, expiry)
 	return d.byUser.Add(maphash.Bytes(seed, id), d.record)
 }
 
-// merge finds the differences. It orders them as their rows lie in the table, so that each page is written at one time,
-// and new members last, by ID.
+// addDifference orders the members as their rows lie in the table, so that each page is written at one time, and new members
+// last, by ID.
+func (d *Diff) addDifference(id []byte, oldExpiry, newExpiry, location int64) error {
+	d.Left++
+	d.hasPuts = d.hasPuts || newExpiry != Absent
+	d.record = binary.BigEndian.AppendUint64(appendPair(append(d.record[:0], id...), oldExpiry, newExpiry), uint64(location))
+	return d.inOrder.Add(uint64(location), d.record)
+}
+
+// merge finds the differences.
 func (d *Diff) merge(ctx context.Context) error {
 	defer d.byUser.Close()
 	var user []byte // the length and the ID
@@ -91,7 +113,7 @@ func (d *Diff) merge(ctx context.Context) error {
 		m, location := Member{Old: Absent, New: Absent}, int64(math.MaxInt64)
 		for ; err == nil && bytes.HasPrefix(record, user); record, err = d.byUser.Next() {
 			switch _, order, expiry := cutPair(record); {
-			case source(record[len(user)]) == oldRow:
+			case source(record[len(user)]) >= oldRefused:
 				m.Old, location = max(m.Old, expiry), order
 			case expiry == Absent:
 				m.New = Absent
@@ -100,8 +122,7 @@ func (d *Diff) merge(ctx context.Context) error {
 			}
 		}
 		if m.Old != m.New {
-			d.Left++
-			if err := d.inOrder.Add(uint64(location), appendPair(user[lengthBytes:], m.Old, m.New)); err != nil {
+			if err := d.addDifference(user[lengthBytes:], m.Old, m.New, location); err != nil {
 				return err
 			}
 		}
@@ -113,20 +134,31 @@ func (d *Diff) merge(ctx context.Context) error {
 	return err
 }
 
-// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each piece is sorted by ID.
+// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each piece is sorted by ID. If there
+// are only deletions, which need neither an index nor room in their pages, it returns one piece in the order of the table.
 func (d *Diff) Take(piecesMax, rowsMax int) ([][]Member, error) {
+	if !d.hasPuts {
+		piecesMax = 1
+	}
 	pieces := make([][]Member, min(piecesMax, (d.Left+rowsMax-1)/rowsMax))
+	for i := range pieces {
+		pieces[i] = make([]Member, 0, min(rowsMax, d.Left))
+	}
 	for i := range min(len(pieces)*rowsMax, d.Left) {
 		record, err := d.inOrder.Next()
 		if err != nil {
 			return nil, err
 		}
-		id, oldExpiry, newExpiry := cutPair(record)
-		pieces[i%len(pieces)] = append(pieces[i%len(pieces)], Member{string(id), oldExpiry, newExpiry})
+		end := len(record) - locationBytes
+		id, oldExpiry, newExpiry := cutPair(record[:end])
+		location := batch.Location(binary.BigEndian.Uint64(record[end:]))
+		pieces[i%len(pieces)] = append(pieces[i%len(pieces)], Member{string(id), oldExpiry, newExpiry, location})
 		d.Left--
 	}
-	for _, piece := range pieces {
-		slices.SortFunc(piece, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+	if d.hasPuts {
+		for _, piece := range pieces {
+			slices.SortFunc(piece, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
+		}
 	}
 	return pieces, nil
 }

@@ -2,13 +2,14 @@ package diff
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 	"sync"
 
 	"github.com/jackc/pgx/v5"
-	"github.com/jackc/pgx/v5/pgtype"
 
 	"headcount/internal/draft"
+	"headcount/internal/record"
 	"headcount/internal/wait"
 	"headcount/pg/pgurl"
 	"headcount/pgsink/internal/database"
@@ -51,13 +52,13 @@ func (s *scan) present() []participant {
 }
 
 const (
-	sqlRows = `SELECT id, ` + database.SQLExpiry + `, ctid FROM users WHERE segment = $1`
+	sqlRows = `SELECT id, expired_segment, ctid FROM users WHERE segment = $1`
 
 	// What PostgreSQL has refused under one title, it may take under another. In a segment that is replaced, such a put
 	// counts as expired, so that it is either written or deleted.
-	sqlQuarantined = `SELECT id, CASE WHEN $2 THEN 0 ELSE greatest(expiry, 0) END, '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
+	sqlQuarantined = `SELECT id, to_timestamp(CASE WHEN $2 THEN 0 ELSE least(greatest(expiry, 0), $3::bigint) END), '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
 
-	fetchRows   = 4096
+	fetchRows   = 10_000
 	fetchChunks = 4
 )
 
@@ -77,12 +78,12 @@ func (s *scan) read(ctx context.Context, db database.DB) error {
 		from   source
 		read   func(context.Context, pgx.Tx, database.Statement, source) error
 	}{
-		{storable[s.Old], database.SQL(sqlRows, s.Old), oldRow, s.readRows},
 		{storable[s.New], database.SQL(sqlRows, s.New), newRow, s.readRows},
-		{true, database.SQL(sqlQuarantined, []byte(s.Old), s.New != ""), oldRow, s.readRows},
-		{s.New != "", database.SQL(sqlQuarantined, []byte(s.New), false), newRow, s.readRows},
+		{true, database.SQL(sqlQuarantined, []byte(s.Old), s.New != "", int64(record.Never)), oldRefused, s.readRows},
+		{s.New != "", database.SQL(sqlQuarantined, []byte(s.New), false, int64(record.Never)), newRow, s.readRows},
 		{isChunked(s.Old), database.SQL(drafts.SQLChunks, s.Old), oldRow, s.readChunks},
 		{isChunked(s.New), database.SQL(drafts.SQLChunks, s.New), newChunk, s.readChunks},
+		{storable[s.Old], database.SQL(sqlRows, s.Old), oldRow, s.readRows},
 	}
 	return db.Transact(ctx, pgurl.Tx{Snapshot: true, Settings: database.WholeLists}, func(tx pgx.Tx) error {
 		for _, p := range s.present() {
@@ -103,57 +104,65 @@ func (s *scan) read(ctx context.Context, db database.DB) error {
 }
 
 func (s *scan) readRows(ctx context.Context, tx pgx.Tx, query database.Statement, from source) error {
-	var id pgtype.DriverBytes
-	var expiry int64
-	var tid pgtype.TID
-	return s.fetch(ctx, tx, query, fetchRows, []any{&id, &expiry, &tid}, func(p participant) error {
+	return s.fetch(ctx, tx, query, fetchRows, func(p participant, values [][]byte) error {
+		id, tid := values[0], values[2]
 		if !p.Owns(id) {
 			return nil
 		}
-		return p.diff.add(id, from, int64(tid.BlockNumber)<<16|int64(tid.OffsetNumber), expiry)
+		location := int64(binary.BigEndian.Uint32(tid))<<16 | int64(binary.BigEndian.Uint16(tid[4:]))
+		return p.diff.add(id, from, location, pgurl.ExpiryOf(values[1]))
 	})
 }
 
-// readChunks adds the members of the new segment's chunks. The old segment's chunks are only noted, to be dropped.
+// readChunks notes the chunks, so that they can be dropped. It adds the members of the new segment's chunks.
 func (s *scan) readChunks(ctx context.Context, tx pgx.Tx, query database.Statement, from source) error {
-	var number int64
-	var ids [][]byte
-	var expiries []int64
-	return s.fetch(ctx, tx, query, fetchChunks, []any{&number, &ids, &expiries}, func(p participant) error {
-		if from == newChunk {
-			return p.addChunk(number, ids, expiries)
+	var ids, expiries [][]byte
+	return s.fetch(ctx, tx, query, fetchChunks, func(p participant, values [][]byte) error {
+		number, hasMembers := int64(binary.BigEndian.Uint64(values[0])), values[2] != nil
+		ids, expiries = pgurl.AppendElements(ids[:0], values[1]), pgurl.AppendElements(expiries[:0], values[2])
+		own := 0
+		for i, id := range ids {
+			if !p.Owns(id) {
+				continue
+			}
+			if own++; from != newChunk {
+				continue
+			}
+			expiry := int64(Absent)
+			if hasMembers {
+				expiry = int64(binary.BigEndian.Uint64(expiries[i]))
+			}
+			if err := p.diff.add(id, newChunk, number, expiry); err != nil {
+				return err
+			}
 		}
-		switch {
-		case expiries == nil || !slices.ContainsFunc(ids, p.Owns):
-		case slices.ContainsFunc(ids, func(id []byte) bool { return !p.Owns(id) }):
-			p.diff.SharedChunks = append(p.diff.SharedChunks, number)
-		default:
-			p.diff.OwnChunks = append(p.diff.OwnChunks, number)
+		if hasMembers {
+			p.diff.noteChunk(from, number, own, len(ids))
 		}
 		return nil
 	})
 }
 
-func (p participant) addChunk(number int64, ids [][]byte, expiries []int64) error {
-	for i, id := range ids {
-		if !p.Owns(id) {
-			continue
-		}
-		expiry := int64(Absent)
-		if expiries != nil {
-			expiry = expiries[i]
-		}
-		if err := p.diff.add(id, newChunk, number, expiry); err != nil {
-			return err
-		}
+func (d *Diff) noteChunk(from source, number int64, own, members int) {
+	chunks := &d.OldChunks
+	if from == newChunk {
+		chunks = &d.NewChunks
 	}
-	return nil
+	switch own {
+	case 0:
+	case members:
+		chunks.Own = append(chunks.Own, number)
+	default:
+		chunks.Shared = append(chunks.Shared, number)
+	}
 }
 
-// fetch scans each row of a query into the targets, count in a round trip, and then visits all participants.
-func (s *scan) fetch(ctx context.Context, tx pgx.Tx, query database.Statement, count int64, targets []any, visit func(participant) error) error {
+// fetch visits all participants with each row of a query, and reads count rows in a round trip.
+func (s *scan) fetch(ctx context.Context, tx pgx.Tx, query database.Statement, count int, visit func(participant, [][]byte) error) error {
 	large := pgurl.LargeQuery{SQL: query.SQL, Arguments: query.Arguments, FetchRows: count}
-	return large.ForEachRow(ctx, tx, targets, func() error { return s.each(visit) })
+	return large.EachBinaryRow(ctx, tx, func(values [][]byte) error {
+		return s.each(func(p participant) error { return visit(p, values) })
+	})
 }
 
 func (s *scan) each(visit func(participant) error) error {

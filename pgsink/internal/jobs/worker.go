@@ -1,6 +1,7 @@
 package jobs
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -55,6 +56,8 @@ type worker struct {
 	job   pglayout.Job
 	time  int64 // of the entry
 	steps int   // in all
+
+	newChunks *diff.Chunks // that step 2 has just found, so that step 3 need not read them again; may be nil
 }
 
 // The steps of a part.
@@ -117,6 +120,7 @@ func (p part) lastStep() int {
 // runPart does what is left of a part. before counts the steps of the earlier parts.
 func (w *worker) runPart(ctx context.Context, before int, p part) error {
 	done := w.job.Steps - before
+	w.newChunks = nil
 	if done < rowsWritten {
 		if err := w.writeRows(ctx, before+rowsWritten, p.rows); err != nil {
 			return err
@@ -161,7 +165,7 @@ func (w *worker) changeSegment(ctx context.Context, change fsm.Record) error {
 		f.Effect.Puts.Exact = true
 		for _, m := range members {
 			if m.New == diff.Absent {
-				f.Effect.Deletes.Add(fsm.OpDelete, m.ID, title, 0)
+				f.Effect.Deletes.AddLocated(m.ID, title, m.Location)
 			} else {
 				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.New)
 			}
@@ -181,7 +185,7 @@ func (w *worker) emptyOther(ctx context.Context, change fsm.Record, mayLack bool
 	title, other := batch.Text(change.Segment), batch.Text(change.With)
 	err := w.writeDifferences(ctx, change.Number, other, "", func(f *writer.Flush, members []diff.Member) {
 		for _, m := range members {
-			f.Effect.Deletes.Add(fsm.OpDelete, m.ID, other, 0)
+			f.Effect.Deletes.AddLocated(m.ID, other, m.Location)
 			w.addStep(f, feed.Step{Op: feed.Empty, ID: m.ID, Segment: other})
 			if mayLack {
 				f.Effect.Puts.Add(fsm.OpPut, m.ID, title, m.Old)
@@ -213,11 +217,14 @@ func (w *worker) writeDifferences(ctx context.Context, number uint64, title, oth
 	w.o.Waits(doing)
 	since := w.o.Writer.Cursor.Position()
 	check := func(ctx context.Context, tx pgx.Tx) error { return w.o.Writer.Cursor.Includes(ctx, tx, since) }
-	d, err := w.o.Comparer.Compare(ctx, diff.Segments{Old: title, New: other, HasDrafts: w.o.Writer.HasDrafts()}, diff.Shard{Owns: w.owns, Check: check})
+	segments := diff.Segments{Old: title, New: other, HasDrafts: w.o.Writer.HasDrafts() && w.newChunks == nil}
+	d, err := w.o.Comparer.Compare(ctx, segments, diff.Shard{Owns: w.owns, Check: check})
 	if err != nil {
 		return fmt.Errorf("list the segment's members: %w", err)
 	}
 	defer d.Close()
+	oldChunks := cmp.Or(w.newChunks, &d.OldChunks)
+	w.newChunks = &d.NewChunks
 	for size := min(pieceRowsMin*w.o.Writer.Connections(), pieceRowsMax); d.Left > 0; {
 		w.o.Waits(fmt.Sprintf("%s: %d rows are left", doing, d.Left))
 		pieces, err := d.Take(writer.Stripes, min(w.o.Writer.RowsMax(), size))
@@ -234,7 +241,7 @@ func (w *worker) writeDifferences(ctx context.Context, number uint64, title, oth
 		}
 		size = fitPiece(size, slowest)
 	}
-	return w.dropChunks(ctx, d)
+	return w.dropChunks(ctx, *oldChunks)
 }
 
 // writePiece divides the members among the writer's connections, and returns how long its turn took.
@@ -257,13 +264,13 @@ func (w *worker) writePiece(ctx context.Context, change batch.Change, piece []di
 }
 
 // dropChunks removes the shard's members of a draft. A chunk from before a split also has members of other shards.
-func (w *worker) dropChunks(ctx context.Context, d *diff.Diff) error {
-	for numbers := range slices.Chunk(d.OwnChunks, pieceChunks) {
+func (w *worker) dropChunks(ctx context.Context, chunks diff.Chunks) error {
+	for numbers := range slices.Chunk(chunks.Own, pieceChunks) {
 		if err := w.exec(ctx, w.job.Steps, database.SQL(drafts.SQLDrop, numbers)); err != nil {
 			return err
 		}
 	}
-	for _, number := range d.SharedChunks {
+	for _, number := range chunks.Shared {
 		var ids []string
 		read := func(tx pgx.Tx) error {
 			return w.o.Node.DB.ForEach(ctx, tx, database.SQL(drafts.SQLIDs, number), []any{&ids}, func() {})

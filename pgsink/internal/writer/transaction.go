@@ -130,13 +130,23 @@ func (t *transaction) addRows(ctx context.Context, e batch.Effect) error {
 			}
 		}
 		for piece := range r.Pieces(t.w.pieceRows()) {
-			if err := t.reserve(ctx, piece.Len()); err != nil {
+			if err := t.addPiece(ctx, piece); err != nil {
 				return err
 			}
-			t.queue(cleanup(piece))
-			t.queue(t.w.statement(piece))
 		}
 	}
+	return nil
+}
+
+func (t *transaction) addPiece(ctx context.Context, piece batch.Rows) error {
+	if err := t.reserve(ctx, piece.Len()); err != nil {
+		return err
+	}
+	if piece.Locations != nil {
+		return t.deleteLocated(ctx, piece)
+	}
+	t.queue(cleanup(piece))
+	t.queue(t.w.statement(piece))
 	return nil
 }
 
