@@ -5,15 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/tools/display"
 	"headcount/tools/source"
 )
 
 // Sync makes a segment equal to a saved audience, as an import replaces one. Of the options it takes URL, As, Out,
 // MaxShrink and WaitForCopy. listing are options for the list of the audience. The members never expire, so those who stay
-// cost PostgreSQL nothing.
+// cost PostgreSQL nothing. A segment that is equal already is left alone.
 //
 // The upload begins before the audience is listed, so a user who is erased in between does not come back.
 func Sync(ctx context.Context, o Options, name, title string, listing ...client.ReadOption) error {
@@ -42,6 +44,10 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}
 	}
+	if members, equal := isInSync(ctx, o, e, title); equal {
+		m.say("%q is already equal to the audience, with %s", title, display.Counted(int64(members), "member"))
+		return nil
+	}
 	return m.run(ctx, func(ctx context.Context) error {
 		err := m.sync(ctx, saved.Expression, title, listing)
 		if errors.As(err, new(unlisted)) && len(e.Excluded()) > 0 && ctx.Err() == nil {
@@ -53,6 +59,35 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 		}
 		return err
 	})
+}
+
+// comparisonMax is longer than a node lets an audience wait and run.
+const comparisonMax = time.Minute
+
+// isInSync reports whether replacing a segment with an audience would change nothing, in memory or in PostgreSQL. It needs no ID for
+// that. In any doubt it reports false, so that the replacement meets the cause, or repairs it.
+func isInSync(ctx context.Context, o Options, e audience.Expr, title string) (members uint64, equal bool) {
+	headcount, err := o.As.Dial(o.URL, client.Options{AttemptTimeout: comparisonMax}) // it does not retry
+	if err != nil {
+		return 0, false
+	}
+	defer headcount.Close()
+	segment := client.Quote(title)
+	members, err = headcount.Count(ctx, title, client.Linearizable())
+	if err != nil || members == 0 {
+		return 0, false
+	}
+	differing, err := headcount.Audience(ctx, fmt.Sprintf("((%s) AND NOT %s) OR (%[2]s AND NOT (%[1]s))", e, segment), client.Linearizable())
+	isExcluded := func(title string) bool { return slices.Contains(e.Excluded(), title) }
+	if err != nil || differing.UsersCount > 0 || slices.ContainsFunc(differing.EmptySegments, isExcluded) {
+		return 0, false
+	}
+	permanent, err := headcount.Audience(ctx, segment, client.Linearizable(), client.AsOf(client.Never-1))
+	if err != nil || permanent.UsersCount != members {
+		return 0, false
+	}
+	_, _, err = headcount.Members(ctx, segment, client.Limit(1)) // a node refuses it if it doubts the segment's rows
+	return members, err == nil
 }
 
 func (m *importer) sync(ctx context.Context, expression, title string, listing []client.ReadOption) error {
