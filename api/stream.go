@@ -49,6 +49,20 @@ func (b *longBody) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// pieceBytes is how much of a stream is sent at once. fasthttp would make a system call for every 4 KiB.
+const pieceBytes = 64 << 10
+
+// SupportsBodyWriteTo implements [fasthttp.BodyWriterTo]. Only a stream of which the node has few may take a buffer that is not counted.
+func (b *longBody) SupportsBodyWriteTo() bool {
+	_, isCounted := b.ReadCloser.(buffered)
+	return !isCounted
+}
+
+// WriteTo implements [fasthttp.BodyWriterTo].
+func (b *longBody) WriteTo(to io.Writer) (int64, error) {
+	return io.CopyBuffer(to, struct{ io.Reader }{b}, make([]byte, pieceBytes))
+}
+
 func (b *longBody) bufferBytes() int {
 	if stream, ok := b.ReadCloser.(buffered); ok {
 		return stream.BufferBytes()

@@ -8,9 +8,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"headcount/client"
+	"headcount/internal/pipeline"
 	"headcount/tools/importer"
 	"headcount/tools/parts"
-	"headcount/tools/pipeline"
 )
 
 const lookupHelp = `The IDs are the arguments, or are in the files of --file, which are read as headcount import and headcount erase read them.

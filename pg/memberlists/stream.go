@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
 	"sync"
@@ -31,11 +31,9 @@ func (f Format) appendLine(dst, id []byte) []byte {
 		dst = csvsafe.AppendCell(dst, string(id))
 	case f == CSV:
 		dst = csvsafe.AppendPlain(dst, string(id))
-	case !bytes.ContainsFunc(id, func(r rune) bool { return r < ' ' || r == '"' || r == '\\' }):
-		dst = append(append(append(dst, `{"ID":"`...), id...), `"}`...)
 	default:
-		quoted, _ := json.Marshal(string(id)) // a string cannot fail
-		dst = fmt.Appendf(dst, `{"ID":%s}`, quoted)
+		dst, _ = jsontext.AppendQuote(append(dst, `{"ID":`...), id) // PostgreSQL sends only valid UTF-8
+		dst = append(dst, '}')
 	}
 	return append(dst, '\n')
 }

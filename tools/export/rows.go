@@ -11,13 +11,13 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"headcount/internal/draft"
+	"headcount/internal/pipeline"
 	"headcount/internal/timeparse"
 	"headcount/pg/compare"
 	"headcount/pg/memberlists"
 	"headcount/pg/pglayout"
 	"headcount/tools/dial"
 	"headcount/tools/pgread"
-	"headcount/tools/pipeline"
 	"headcount/tools/source"
 )
 

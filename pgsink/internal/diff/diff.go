@@ -11,7 +11,6 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"io"
-	"math"
 	"slices"
 
 	"headcount/internal/disksort"
@@ -44,10 +43,10 @@ type Diff struct {
 
 	OldChunks, NewChunks Chunks
 
-	byUser, inOrder *disksort.Sorter
-	hasOthers       bool // byUser has records, with which the old rows must be merged
-	hasPuts         bool
-	record          []byte
+	byUser, inOrder     *disksort.Sorter
+	hasOthers           bool // byUser has records, with which the old rows must be merged
+	hasPuts, hasUpdates bool // among the differences
+	record              []byte
 }
 
 // Chunks holds the numbers of a draft's chunks that have members of the shard.
@@ -99,8 +98,14 @@ func (d *Diff) add(id []byte, from source, order, expiry int64) error {
 func (d *Diff) addDifference(id []byte, oldExpiry, newExpiry, location int64) error {
 	d.Left++
 	d.hasPuts = d.hasPuts || newExpiry != Absent
+	d.hasUpdates = d.hasUpdates || newExpiry != Absent && oldExpiry != Absent
 	d.record = binary.BigEndian.AppendUint64(appendPair(append(d.record[:0], id...), oldExpiry, newExpiry), uint64(location))
-	return d.inOrder.Add(uint64(location), d.record)
+	if oldExpiry != Absent {
+		return d.inOrder.Add(uint64(location), d.record)
+	}
+	var prefix [8]byte
+	copy(prefix[:], id)
+	return d.inOrder.Add(1<<63|binary.BigEndian.Uint64(prefix[:])>>1, d.record)
 }
 
 // merge finds the differences.
@@ -110,7 +115,7 @@ func (d *Diff) merge(ctx context.Context) error {
 	record, err := d.byUser.Next()
 	for err == nil {
 		user = append(user[:0], record[:len(record)-1-pairBytes]...)
-		m, location := Member{Old: Absent, New: Absent}, int64(math.MaxInt64)
+		m, location := Member{Old: Absent, New: Absent}, int64(0)
 		for ; err == nil && bytes.HasPrefix(record, user); record, err = d.byUser.Next() {
 			switch _, order, expiry := cutPair(record); {
 			case source(record[len(user)]) >= oldRefused:
@@ -134,12 +139,16 @@ func (d *Diff) merge(ctx context.Context) error {
 	return err
 }
 
-// Take distributes the next members in turn among up to piecesMax pieces of up to rowsMax. Each piece is sorted by ID. If there
-// are only deletions, which need neither an index nor room in their pages, it returns one piece in the order of the table.
+// takenMax bounds the members that are in memory at once.
+const takenMax = 240_000
+
+// Take returns the next members in pieces of up to rowsMax. If rows are updated, which needs room in their pages, it distributes
+// them in turn among up to piecesMax pieces. Each piece is sorted by ID, unless there are only deletions, which need no index.
 func (d *Diff) Take(piecesMax, rowsMax int) ([][]Member, error) {
-	if !d.hasPuts {
+	if !d.hasUpdates {
 		piecesMax = 1
 	}
+	rowsMax = min(rowsMax, takenMax/piecesMax)
 	pieces := make([][]Member, min(piecesMax, (d.Left+rowsMax-1)/rowsMax))
 	for i := range pieces {
 		pieces[i] = make([]Member, 0, min(rowsMax, d.Left))

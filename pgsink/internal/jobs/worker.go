@@ -72,7 +72,7 @@ const (
 const (
 	pieceTime    = 500 * time.Millisecond
 	pieceRowsMin = 500
-	pieceRowsMax = 20_000
+	pieceRowsMax = 100_000
 	pieceChunks  = 64
 )
 
