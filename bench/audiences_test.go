@@ -10,7 +10,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -36,7 +35,7 @@ func benchProgram(t *testing.T, args ...string) (found *report.Jobs, printed str
 	if said, err := exec.Command("go", "build", "-o", program, "headcount").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, said)
 	}
-	if args[0] != "grow" && !slices.Contains(args, "views") {
+	if args[0] != "grow" {
 		args = append(args, "--against", program)
 	}
 	found = &report.Jobs{}

@@ -94,7 +94,7 @@ func fillForClients(ctx context.Context, url string, redis peers.Redis) error {
 		for segment := range segments {
 			m := client.Membership{ID: fmt.Sprint("in", segments), Segment: fmt.Sprint("segment", segment)}
 			memberships = append(memberships, m)
-			if err := redis.SetField(ctx, m.ID, m.Segment, "1800000000"); err != nil {
+			if _, err := redis.Do(ctx, []string{"HSET", m.ID, m.Segment, "1800000000"}); err != nil {
 				return err
 			}
 		}

@@ -51,7 +51,7 @@ func (c *compareCommand) define(flags *flag.FlagSet) {
 	flags.IntVar(&c.segments, "segments", 300, "segments, drawn by Zipf's law")
 	flags.StringVar(&c.workload, "workload", "uniform", "its `name`: uniform; day, which is mostly renewals, has the copy to PostgreSQL on, and takes --scale in place of --held and --segments; "+
 		"views, which is like day, but writes each membership about ten times; or night, which imports and replaces a list of --held members")
-	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas; or resync, of --held memberships in --segments segments")
+	flags.StringVar(&c.steps, "steps", strings.Join(nightSteps, ","), "night: its `steps` in their order, separated by commas")
 	c.day.define(flags)
 	flags.StringVar(&c.markdownPath, "markdown", "", "write the tables to this `file` too")
 }
@@ -86,8 +86,8 @@ func (c *compareCommand) validate() error {
 		if missing := peers.PostgresMissing(); missing != "" {
 			return fmt.Errorf("--workload night: install %s", missing)
 		}
-		if c.steps != "resync" && slices.ContainsFunc(strings.Split(c.steps, ","), func(step string) bool { return !slices.Contains(nightSteps, step) }) {
-			return fmt.Errorf("--steps: give resync, or some of %s", strings.Join(nightSteps, ", "))
+		if slices.ContainsFunc(strings.Split(c.steps, ","), func(step string) bool { return !slices.Contains(nightSteps, step) }) {
+			return fmt.Errorf("--steps: give some of %s", strings.Join(nightSteps, ", "))
 		}
 	case c.workload != "uniform":
 		return fmt.Errorf("--workload: there is no %q: give uniform, day, views or night", c.workload)

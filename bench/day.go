@@ -47,7 +47,7 @@ type dayOptions struct {
 }
 
 func (o *dayOptions) define(flags *flag.FlagSet) {
-	flags.StringVar(&o.against, "against", "", "day, night: another headcount `program`, which is measured in the same way")
+	flags.StringVar(&o.against, "against", "", "day, views, night: another headcount `program`, which is measured in the same way")
 	flags.Float64Var(&o.scale, "scale", 1, "day, views: `factor` for the 100 million memberships that are held")
 	flags.IntVar(&o.repeats, "repeats", 1, "day: above 1, the clusters are also measured with each membership written so many `times`")
 	flags.Var(&o.repeatsSettings, "repeats-set", "day: a `key` that headcount and watching get before the repeats, like write.expiry_step=1d; may be repeated")

@@ -47,7 +47,7 @@ func (c *growCommand) define(flags *flag.FlagSet) {
 	flags.StringVar(&c.nodes.Logs, "logs", "", "`directory` that keeps the nodes' logs; it is made, and files in it are appended to")
 	flags.StringVar(&c.parts, "only", "writes,tick,restart,backup,joins", "the `parts` to measure, separated by commas: fill (with memory and the final check; "+
 		"all others but redis imply it), beside (audiences, idle and beside writes), saved (100 audiences, which stay), writes (beside an empty cluster), tick, restart, snapshots (their cost, and restarts after kill -9), "+
-		"heal, backup (and restore), verify (needs --postgres), joins, spread (a restore onto nine small nodes), erase (a third of the users), redis (its restart from an RDB file)")
+		"heal, backup (and restore), joins, spread (a restore onto nine small nodes), erase (a third of the users), redis (its restart from an RDB file)")
 }
 
 func (c *growCommand) validate() error {
@@ -57,14 +57,11 @@ func (c *growCommand) validate() error {
 	if c.nodes.Nodes != local.Nodes && (c.nodes.Nodes != 1 || c.has("snapshots", "heal", "joins", "erase")) {
 		return errors.New("--nodes: give 3, or 1 without the parts snapshots, heal, joins and erase")
 	}
-	if c.has("verify") && c.nodes.Postgres == "" {
-		return errors.New("--only verify: give --postgres")
-	}
 	if missing := peers.RedisMissing(); c.has("redis") && missing != "" {
 		return fmt.Errorf("--only redis: install %s", missing)
 	}
 	return errors.Join(
-		c.storeOptions.validate("fill", "beside", "saved", "writes", "tick", "restart", "snapshots", "heal", "backup", "verify", "joins", "spread", "erase", "redis"), validatePopulation(c.population, c.scale),
+		c.storeOptions.validate("fill", "beside", "saved", "writes", "tick", "restart", "snapshots", "heal", "backup", "joins", "spread", "erase", "redis"), validatePopulation(c.population, c.scale),
 		within("rate", c.rate, 1, rateMax), within("to", c.to, local.Nodes+1, local.NodesMax),
 	)
 }
@@ -105,7 +102,6 @@ func (c *growCommand) run(ctx context.Context, errs io.Writer) (_ report.Report,
 		{"snapshots", c.measureSnapshots},
 		{"heal", c.measureHealing},
 		{"backup", c.measureBackup},
-		{"verify", c.measureVerify},
 		{"joins", c.measureJoins},
 		{"spread", c.measureSpread},
 		{"erase", c.measureErasure},

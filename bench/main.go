@@ -17,7 +17,8 @@
 //	go run ./bench consistency
 //	go run ./bench clients --against OLD_CHECKOUT
 //	go run ./bench scale --clusters 3:1,12:4,12:16
-//	go run ./bench import
+//	go run ./bench versus               each command beside plain SQL, and each read beside Redis
+//	go run ./bench versus --against OLD
 //	go run ./bench grow --postgres auto
 //	go run ./bench grow --only snapshots,heal,joins --to 4 --logs DIR
 //	go run ./bench grow --only spread
@@ -28,7 +29,7 @@
 //
 // This package has the commands, and the stores that they fill. Below internal, drive sends load and counts
 // the replies, peers has Redis, PostgreSQL, etcd and the handler that does nothing, audit is the comparison of check,
-// and report writes the figures.
+// versus is the command of that name, and report writes the figures.
 //
 // # How the load is made
 //
@@ -115,9 +116,11 @@
 //	headcount-writer     the same cluster with the step, and one [client.Writer] in place of single requests
 //	postgresql           the upsert of "day", which updates no row that lasts long enough
 //	postgresql-looking   an upsert that looks for such a row first, and so does not lock it either
+//	postgresql-exact     the first upsert with exact expiries, which is the job of headcount-default
+//	against              with --against: that program's cluster with the step, and as against-default without
 //	redis+fsync          ZADD GT to one Redis that syncs every write, and no database
 //
-// The peers get expiries that are rounded as the cluster rounds them. Turns end, and the results are checked, as in "day".
+// The other peers get expiries that are rounded as the cluster rounds them. Turns end, and the results are checked, as in "day".
 // At last, 200 users a second are looked up beside the writes of headcount.
 //
 // # The workload "night"
@@ -129,15 +132,12 @@
 //	import, renewal, emptying   of one list: a plain import, the same with a later expiry, and its end
 //	new                         import --replace of another list, which the next steps need
 //	same, later                 2% of its members are exchanged; the others keep their expiry, or get a later one
-//	sql                         the change of same by COPY and two anti-joins, which is rolled back
 //	watch, watched              the list is watched, and same is repeated; the feed must have exactly the difference
 //	small                       import --replace of as many members in lists of 2,500
 //
 // During new, same, later and watched, the list itself gets 100 writes a second, which add strangers and remove members in
 // turns. Those that the replacement has undone are counted. The run fails if --headcount has undone one that was sent after
 // the import's draft showed in the counts.
-//
-// --steps resync only times `headcount resync` of --held memberships in --segments segments, with no other load.
 //
 // # The feed of changes
 //
@@ -207,7 +207,7 @@ const usage = `usage: bench COMMAND [flags]
   consistency  measures what linearizable lookups cost beside local ones
   clients      measures the processor time of the Python, Node.js and Go clients, beside those of Redis
   scale        calculates what more nodes gain, from the processor time of the busiest
-  import       imports 10 million rows from CSV and from Parquet, and kills and resumes an import
+  versus       times each command beside plain SQL, and each read beside Redis
   grow         fills a cluster with 100 million memberships, measures its upkeep, adds nodes, and checks it
 
 "bench COMMAND --help" lists a command's flags.
@@ -257,8 +257,8 @@ func run(ctx context.Context, args []string, out, errs io.Writer) int {
 		c = &clientsCommand{}
 	case "scale":
 		c = &scaleCommand{}
-	case "import":
-		c = &importCommand{}
+	case "versus":
+		c = &versusCommand{}
 	case "grow":
 		c = &growCommand{}
 	case peers.EmptyCommand:

@@ -33,7 +33,7 @@ const (
 
 var (
 	nightPeers = []string{thisProgram, otherProgram}
-	nightSteps = []string{"import", "renewal", "emptying", "new", "same", "sql", "later", "watch", "watched", "small"}
+	nightSteps = []string{"import", "renewal", "emptying", "new", "same", "later", "watch", "watched", "small"}
 
 	listReplacements = []string{"new", "same", "later", "watched"}
 )
@@ -46,7 +46,6 @@ type nightRun struct {
 	members  int
 	first    int             // the number of the list's first member
 	expiry   int64           // of the list
-	segments int             // of the step resync
 	touched  map[string]bool // the users of all single writes to the list
 }
 
@@ -54,7 +53,7 @@ func (c *compareCommand) runNight(ctx context.Context, errs io.Writer) *report.J
 	found := &report.Jobs{Progress: errs, About: fmt.Sprintf("night: a list of %s members, %d processors", report.Grouped(float64(c.held)), runtime.NumCPU())}
 	for name, program := range map[string]string{thisProgram: c.nodes.Program, otherProgram: c.day.against} {
 		if c.has(name) && program != "" {
-			r := &nightRun{nodes: c.nodes, members: c.held, segments: c.segments, touched: map[string]bool{}, expiry: time.Now().Unix() + 7*daySeconds}
+			r := &nightRun{nodes: c.nodes, members: c.held, touched: map[string]bool{}, expiry: time.Now().Unix() + 7*daySeconds}
 			r.nodes.Program, r.nodes.Postgres, r.nodes.Dir = program, "auto", filepath.Join(c.nodes.Dir, "night-"+name)
 			r.nodes.Settings = r.nodes.Settings.With(local.Settings{"http": {"member_lists: true"}})
 			found.Note(r.run(ctx, name, strings.Split(c.steps, ","), found))
@@ -98,15 +97,13 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	switch step {
 	case "emptying":
 		return r.empty(ctx, step, "plain")
-	case "resync":
-		return r.resync(ctx)
 	case "watch":
 		return r.measure(ctx, step, func() error { return r.watchList(ctx) })
 	case "import", "renewal":
 		title, flags, r.expiry = func(int) string { return "plain" }, nil, r.expiry+daySeconds
 	case "later":
 		r.first, r.expiry = r.first+r.members/nightExchanged, r.expiry+daySeconds
-	case "same", "watched", "sql":
+	case "same", "watched":
 		r.first += r.members / nightExchanged
 	case "small":
 		title = func(i int) string { return fmt.Sprint("small-", i/smallList) }
@@ -114,10 +111,6 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	file := filepath.Join(r.nodes.Dir, "list.csv")
 	if err := r.writeList(file, title); err != nil {
 		return err
-	}
-	if step == "sql" {
-		r.first -= r.members / nightExchanged
-		return r.measure(ctx, step, func() error { return r.replaceInSQL(ctx, file) })
 	}
 	page, err := r.client.Changes(ctx, client.ChangesQuery{After: "now"})
 	if err != nil {
@@ -137,25 +130,6 @@ func (r *nightRun) command(ctx context.Context, name string, args ...string) err
 		return fmt.Errorf("%s: %w: %s", name, err, said)
 	}
 	return nil
-}
-
-// resync times a resync of many small segments. Each segment has lost a row, so verify fails unless all were loaded.
-func (r *nightRun) resync(ctx context.Context) error {
-	file := filepath.Join(r.nodes.Dir, "list.csv")
-	if err := r.writeList(file, func(i int) string { return fmt.Sprint("resync-", i%r.segments) }); err != nil {
-		return err
-	}
-	if err := r.command(ctx, "import", "--wait-for-copy", file); err != nil {
-		return err
-	}
-	_, err := r.database.Exec(ctx, `DELETE FROM users WHERE (id, segment) IN (SELECT min(id), segment FROM users WHERE segment LIKE 'resync-%' GROUP BY segment); ANALYZE users`)
-	if err != nil {
-		return err
-	}
-	began := time.Now()
-	err = r.command(ctx, "resync")
-	r.found.State(r.name+", resync, s", time.Since(began).Seconds())
-	return err
 }
 
 func nightID(i int) string { return fmt.Sprintf("u%016x", uint64(i)*0x9E3779B97F4A7C15) }
@@ -250,26 +224,6 @@ func (r *nightRun) awaitCopyOfNow(ctx context.Context) error {
 	return r.await(ctx, "PostgreSQL has the list", func(s client.ClusterStatus) bool {
 		return !slices.ContainsFunc(s.Shards, func(shard client.ShardStatus) bool { return shard.PostgresIndex < had[shard.Shard] })
 	})
-}
-
-// replaceInSQL makes the same change as a replacement, and takes it back.
-func (r *nightRun) replaceInSQL(ctx context.Context, path string) error {
-	file, err := os.Open(path)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = file.Close() }()
-	if _, err := r.database.Exec(ctx, `BEGIN; CREATE TEMP TABLE list (id text COLLATE "C", segment text, expiry bigint)`); err != nil {
-		return err
-	}
-	if _, err := r.database.PgConn().CopyFrom(ctx, file, `COPY list FROM STDIN (FORMAT csv, HEADER)`); err != nil {
-		return err
-	}
-	_, err = r.database.Exec(ctx, `ANALYZE list;
-DELETE FROM users WHERE segment = 'list' AND NOT EXISTS (SELECT FROM list WHERE id = users.id);
-INSERT INTO users SELECT id, segment, to_timestamp(expiry) FROM list WHERE NOT EXISTS (SELECT FROM users WHERE id = list.id AND segment = 'list');
-ROLLBACK`)
-	return err
 }
 
 // empty also checks that the time has not ended before the rows were gone.

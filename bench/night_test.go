@@ -14,9 +14,9 @@ func TestNight(t *testing.T) {
 		testenv.LeaveOut(t, "the workload night", errors.New("it needs "+missing))
 		return
 	}
-	found, printed := benchProgram(t, "compare", "--workload", "night", "--held", "50000", "--only", thisProgram, "--steps", "new,sql,watch,watched")
+	found, printed := benchProgram(t, "compare", "--workload", "night", "--held", "50000", "--only", thisProgram, "--steps", "new,watch,watched")
 	facts := factsOf(found)
-	for _, step := range []string{"new", "sql", "watch", "watched"} {
+	for _, step := range []string{"new", "watch", "watched"} {
 		for _, figure := range []string{", s", ", WAL, MB"} {
 			if facts[thisProgram+", "+step+figure] <= 0 {
 				t.Errorf("%s has no figure%s:\n%s", step, figure, printed)

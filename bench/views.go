@@ -18,16 +18,18 @@ import (
 )
 
 const (
-	withoutStep     = "headcount-default"
-	withWriter      = "headcount-writer"
-	postgresLooking = "postgresql-looking"
-	redisSynced     = "redis+fsync"
+	withoutStep      = "headcount-default"
+	withWriter       = "headcount-writer"
+	postgresLooking  = "postgresql-looking"
+	postgresExact    = "postgresql-exact"
+	otherWithoutStep = "against-default"
+	redisSynced      = "redis+fsync"
 
 	viewsStepSeconds = 3600
 	viewsLookups     = 200 // a second
 )
 
-var viewsPeers = []string{thisProgram, withoutStep, withWriter, postgresAlone, postgresLooking, redisSynced}
+var viewsPeers = []string{thisProgram, withoutStep, withWriter, otherProgram, otherWithoutStep, postgresAlone, postgresLooking, postgresExact, redisSynced}
 
 func (c *compareCommand) validateViews() error {
 	missing := peers.PostgresMissing()
@@ -37,8 +39,8 @@ func (c *compareCommand) validateViews() error {
 	switch {
 	case missing != "":
 		return fmt.Errorf("--workload views: install %s", missing)
-	case c.day.against != "" || c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.dailyCheck || c.day.expiries != 0:
-		return errors.New("--against, --bulk-only, --daily-check, --expiries, --repeats and --repeats-set need --workload day")
+	case c.day.repeats != 1 || c.day.repeatsSettings != nil || c.day.bulkOnly || c.day.dailyCheck || c.day.expiries != 0:
+		return errors.New("--bulk-only, --daily-check, --expiries, --repeats and --repeats-set need --workload day")
 	}
 	return validatePopulation("wide", c.day.scale)
 }
@@ -75,6 +77,13 @@ func (r *viewsRun) setUp(ctx context.Context) error {
 			return err
 		}
 	}
+	hasOther := r.day.against != "" && (r.has(otherProgram) || r.has(otherWithoutStep))
+	if hasOther {
+		if err := r.addCluster(ctx, otherProgram); err != nil {
+			return err
+		}
+	}
+	clusters := len(r.contenders)
 	if err := r.addPostgres(ctx); err != nil {
 		return err
 	}
@@ -87,12 +96,15 @@ func (r *viewsRun) setUp(ctx context.Context) error {
 	if hasCluster { // now that it has the processes which copy
 		r.addClusterJobs(r.contenders[0])
 	}
+	if hasOther {
+		r.addOtherJobs(r.contenders[clusters-1])
+	}
 	slices.SortFunc(r.jobs, func(a, b drive.Job) int { return slices.Index(viewsPeers, a.Name) - slices.Index(viewsPeers, b.Name) })
 	return nil
 }
 
-// addJob gives a job sessions of its own, if it is to be measured. The job of a peer gets its expiries rounded.
-func (r *viewsRun) addJob(j drive.Job, day *population.Day, isPeer bool) {
+// addJob gives a job sessions of its own, if it is to be measured. A peer cannot round its expiries itself.
+func (r *viewsRun) addJob(j drive.Job, day *population.Day, rounded bool) {
 	if !r.has(j.Name) {
 		return
 	}
@@ -105,7 +117,7 @@ func (r *viewsRun) addJob(j drive.Job, day *population.Day, isPeer bool) {
 		m, second := views.Next()
 		drawing.Unlock()
 		expiry := r.filled + second + defaultLifetime
-		if isPeer {
+		if rounded {
 			var id [16]byte
 			expiry, _ = bounds.Round(population.AppendID(id[:0], m.User), expiry)
 		}
@@ -115,7 +127,7 @@ func (r *viewsRun) addJob(j drive.Job, day *population.Day, isPeer bool) {
 }
 
 func (r *viewsRun) addPostgres(ctx context.Context) error {
-	if !r.has(postgresAlone) && !r.has(postgresLooking) {
+	if !r.has(postgresAlone) && !r.has(postgresLooking) && !r.has(postgresExact) {
 		return nil
 	}
 	table, pool, err := r.addPeersTable(ctx)
@@ -125,6 +137,7 @@ func (r *viewsRun) addPostgres(ctx context.Context) error {
 	pids := []int{table.server.Pid()}
 	r.addJob(drive.Job{Name: postgresAlone, Base: thisProgram, Pids: pids, Open: peers.OpenPostgres(pool)}, table.day, true)
 	r.addJob(drive.Job{Name: postgresLooking, Base: thisProgram, Pids: pids, Open: peers.OpenPostgresLookingFirst(pool)}, table.day, true)
+	r.addJob(drive.Job{Name: postgresExact, Base: withoutStep, Pids: pids, Open: peers.OpenPostgres(pool)}, table.day, false)
 	return nil
 }
 

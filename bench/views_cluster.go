@@ -14,9 +14,9 @@ import (
 
 // addClusterJobs has one cluster take three kinds of turn. Each sets the step that it needs.
 func (r *viewsRun) addClusterJobs(one *dayContender) {
-	stepped, exact, buffered := one.Job, one.Job, one.Job
-	stepped.Open = one.withStep(viewsStepSeconds, config.StepForAll, one.Open)
-	exact.Name, exact.Base, exact.Open = withoutStep, thisProgram, one.withStep(0, config.StepForLifetimes, one.Open)
+	stepped, exact := one.steppedAndExact()
+	exact.Name, exact.Base = withoutStep, thisProgram
+	buffered := one.Job
 
 	feeder := &writerFeeder{client: one.cluster.client, outbox: one.outbox}
 	buffered.Name, buffered.Base, buffered.CatchUp = withWriter, thisProgram, feeder.catchUp
@@ -24,6 +24,21 @@ func (r *viewsRun) addClusterJobs(one *dayContender) {
 	for _, j := range []drive.Job{stepped, exact, buffered} {
 		r.addJob(j, one.table.day, false)
 	}
+}
+
+// addOtherJobs is [viewsRun.addClusterJobs] for the other program.
+func (r *viewsRun) addOtherJobs(one *dayContender) {
+	stepped, exact := one.steppedAndExact()
+	exact.Name, exact.Base = otherWithoutStep, withoutStep
+	r.addJob(stepped, one.table.day, false)
+	r.addJob(exact, one.table.day, false)
+}
+
+func (one *dayContender) steppedAndExact() (stepped, exact drive.Job) {
+	stepped, exact = one.Job, one.Job
+	stepped.Open = one.withStep(viewsStepSeconds, config.StepForAll, one.Open)
+	exact.Open = one.withStep(0, config.StepForLifetimes, one.Open)
+	return stepped, exact
 }
 
 // withStep returns an opener that changes the cluster's step before a turn.

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,9 +18,9 @@ func TestViews(t *testing.T) {
 		return
 	}
 	found, printed := benchProgram(t, "compare", "--workload", "views", "--scale", "0.0005", "--bulk", "100", "--connections", "4")
-	wantRows(t, found, map[string]int{"warm-up": 6, "100 writes a request": 5, "single writes": 6, "lookups beside single writes": 2})
-	for _, name := range viewsPeers[1:] {
-		if !strings.Contains(printed, "| "+name+" / headcount ") {
+	wantRows(t, found, map[string]int{"warm-up": 9, "100 writes a request": 8, "single writes": 9, "lookups beside single writes": 2})
+	for _, name := range slices.DeleteFunc(slices.Clone(viewsPeers), func(name string) bool { return name == otherProgram }) {
+		if !strings.Contains(printed, "| "+name+" / ") {
 			t.Errorf("no ratios of %s in:\n%s", name, printed)
 		}
 	}

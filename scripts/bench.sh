@@ -52,6 +52,7 @@ for population in pair wide; do
   measure "grow-$population" grow --population "$population" --scale "$grown" --runs "$runs"
 done
 measure lookups lookups --memberships "$memberships" --runs "$runs"
+measure versus versus --members "$held" --runs "$runs"
 measure consistency consistency --runs "$runs"
 measure clients clients --runs "$runs"
 measure scale scale --memberships "$memberships" --runs "$runs"

@@ -85,17 +85,45 @@ func (r Redis) Ask(ctx context.Context, command string, keys ...string) (replies
 	return replies, cmp.Or(err, cmp.Or(s.refusals...))
 }
 
-// SetField sets a field of a hash.
-func (r Redis) SetField(ctx context.Context, key, field, value string) error {
+// Do sends commands at once, and returns their replies as Redis has written them.
+func (r Redis) Do(ctx context.Context, commands ...[]string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, drive.StartTimeout)
 	defer cancel()
 	s, err := r.dial(ctx)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	defer s.Close()
-	s.add("HSET", []byte(key), []byte(field), []byte(value))
-	err = s.exchange(1)
+	err = s.do(commands...)
+	return s.reply, err
+}
+
+// OpenCommands opens senders of the command that next gives for a membership.
+func (r Redis) OpenCommands(next func(drive.Membership) []string) drive.Opener {
+	return func(ctx context.Context, _ int, _ drive.Workload) (drive.Sender, error) {
+		s, err := r.dial(ctx)
+		return commandSender{s, next}, err
+	}
+}
+
+type commandSender struct {
+	*redisSender
+	next func(drive.Membership) []string
+}
+
+func (s commandSender) Send(batch []drive.Membership, due time.Time, t *drive.Tally) (pause time.Duration) {
+	return t.Count(s.do(s.next(batch[0])), due, 1)
+}
+
+func (s *redisSender) do(commands ...[]string) error {
+	for _, words := range commands {
+		var arguments [][]byte
+		for _, word := range words[1:] {
+			arguments = append(arguments, []byte(word))
+		}
+		s.add(words[0], arguments...)
+	}
+	err := s.exchange(len(commands))
 	return cmp.Or(err, cmp.Or(s.refusals...))
 }
 
