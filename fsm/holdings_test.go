@@ -41,6 +41,14 @@ func TestHoldingsEqualAPlainMap(t *testing.T) {
 			}
 		}
 	}
+	for title := range titles {
+		got, owned := s.Expiries(at, users, slices.Repeat(titles[title:title+1], len(users)))
+		for user := range users {
+			if expiry := expiries[[2]int{user, title}]; !owned || got[user] != map[bool]int64{true: expiry}[expiry > at] {
+				t.Fatalf("u%d is in s%d until %d, but at %d until %d, owned %v", user, title, expiry, at, got[user], owned)
+			}
+		}
+	}
 }
 
 func TestPendingCountsTheWritesAfterACursor(t *testing.T) {

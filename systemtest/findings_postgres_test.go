@@ -123,7 +123,7 @@ func TestFindingsOfLostAndRefusedRows(t *testing.T) {
 	// The rows that differ are repaired during a comparison. The one that is missing must still keep the gap open.
 	var repair sync.Once
 	relay := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/users/lookup" {
+		if r.URL.Path == "/users/lookup/expiries" {
 			repair.Do(func() {
 				postgres.Execute(t, database, fmt.Sprintf(`DELETE FROM users WHERE id = 'was-0';
 					UPDATE users SET expired_segment = to_timestamp(%d) WHERE id = 'was-1'`, renewed))

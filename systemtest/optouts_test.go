@@ -104,6 +104,32 @@ func TestASyncThatCannotAddTakesOutOptOuts(t *testing.T) {
 	s.awaitMembers("cy")
 }
 
+func TestASyncReplacesOnlyWhatDiffers(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startOptOutSite(t, 1)
+	sync := func(words string) {
+		t.Helper()
+		s.run("saved", "sync", "reachable", "--to", "vip").Want(t, 0, words)
+	}
+	const equal = "already equal to the audience, with 2 members"
+	sync("2 now")
+	sync(equal)
+
+	s.put("buyers", "30d", "di")
+	s.put("optout", "never", "ann") // the count stays
+	sync("2 now")
+	s.awaitMembers("cy", "di")
+
+	s.run("rm", "di", "vip").Want(t, 0, "")
+	s.put("vip", "30d", "di") // the members are right, but one would expire
+	sync("2 now")
+	sync(equal)
+
+	postgres.Execute(t, s.database, `DELETE FROM users WHERE segment = 'vip' AND id = 'cy'`)
+	sync("2 now")
+	harness.WaitSaying(t, " 0 different", "verify", "--dsn", s.database, "--url", s.Nodes[0].Base)
+}
+
 func TestAClosedGapLiftsNoSuppression(t *testing.T) {
 	harness.ParallelLight(t)
 	s := startSite(t, harness.Settings{Shards: 1, Postgres: map[string]string{"window_bytes_max": "0"}})

@@ -3,6 +3,7 @@ package systemtest
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -38,6 +39,8 @@ func largestRequests() map[string][]largeRequest {
 		"GET /audience/segments":      large("/audience/segments?q=wide&limit=100000", "", 1500),
 		"POST /audience/segments":     large("/audience/segments?limit=100000", `{"q":"wide"}`, 1500),
 		"POST /users/lookup":          large("/users/lookup", users, 8000),
+		"POST /users/lookup/expiries": large("/users/lookup/expiries", jsonOf(map[string]any{"IDs": formatEach("u%d", 10_000), "titles": slices.Repeat([]string{"vip"}, 10_000)}), 15),
+		"POST /users/lookup/segments": large("/users/lookup/segments", jsonOf(map[string]any{"IDs": formatEach("u%d", 10_000), "titles": formatEach("s%d", 256), "horizon": 0}), 800),
 		"GET /users/{ID}":             large("/users/wide", "", 1500),
 		"GET /audiences":              large("/audiences", "", 300),
 		"GET /segments/{title}/users": list("/segments/vip/users?", ""),

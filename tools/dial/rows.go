@@ -13,7 +13,7 @@ func Expiries(ctx context.Context, headcount *client.Client, rows []compare.Row)
 	for i, r := range rows {
 		asked[i] = client.Membership{ID: r.ID, Segment: r.Segment}
 	}
-	held, err := headcount.Expiries(ctx, asked)
+	held, err := headcount.Expiries(ctx, asked, client.Linearizable())
 	expiries := make([]int64, len(held))
 	for i, expiry := range held {
 		expiries[i] = int64(expiry)

@@ -11,13 +11,23 @@ import (
 
 	"headcount/client"
 	"headcount/internal/durable"
+	"headcount/pg/compare"
 	"headcount/tools/source"
 )
+
+// newLines begins an export of memberships in the format ndjson, csv or spreadsheet.
+func newLines(to io.Writer, format string) (*lineWriter, error) {
+	return Options{CSV: format != "ndjson", ForSpreadsheets: format == "spreadsheet"}.newLineWriter(to, source.DefaultColumns)
+}
+
+func row(id, segment string) compare.Row {
+	return compare.Row{ID: id, Segment: segment, Expiry: 1830000000}
+}
 
 // An export without memberships can be imported.
 func TestWriteCSVHead(t *testing.T) {
 	var b strings.Builder
-	if _, err := writeCSV(&b, false); err != nil || b.String() != "id,segment,expired_segment\n" {
+	if _, err := newLines(&b, "csv"); err != nil || b.String() != "id,segment,expired_segment\n" {
 		t.Errorf("%q, %v", b.String(), err)
 	}
 }
@@ -28,13 +38,13 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 		"u1", "зоя", "=1+1", "+31 6 1234", "-", "@anna", "'", "'=1", "''@", "'90s", "7", "007", "9912140000000001", "1E5", "1.50", "2.0", "a,b", `a"b`, "NaN",
 		`\\host`, `CN=Doe\, John`,
 	}
-	for _, forSpreadsheets := range []bool{false, true} {
+	for format, forSpreadsheets := range map[string]bool{"csv": false, "spreadsheet": true} {
 		var b strings.Builder
-		write, err := writeCSV(&b, forSpreadsheets)
+		lines, err := newLines(&b, format)
 		for _, name := range names {
-			err = errors.Join(err, write(source.Found{Membership: client.Membership{ID: "x" + name, Segment: name, Expiry: 1830000000}}))
+			err = errors.Join(err, lines.write(row("x"+name, name)))
 			if forSpreadsheets {
-				err = errors.Join(err, write(source.Found{Membership: client.Membership{ID: name, Segment: "a", Expiry: 1830000000}}))
+				err = errors.Join(err, lines.write(row(name, "a")))
 			}
 		}
 		if err != nil {
@@ -64,8 +74,8 @@ func TestAnExportForSpreadsheetsIsReadBack(t *testing.T) {
 // A spreadsheet that also separates cells by semicolons would calculate the formula.
 func TestAnExportForSpreadsheetsQuotesEveryName(t *testing.T) {
 	var b strings.Builder
-	row, _ := beginCSV(&b, true, source.DefaultColumns...)
-	if err := row(1830000000, "a;=1+1", "b"); err != nil || !strings.HasSuffix(b.String(), "\n"+`"a;=1+1","b",1830000000`+"\n") {
+	lines, _ := newLines(&b, "spreadsheet")
+	if err := lines.write(row("a;=1+1", "b")); err != nil || !strings.HasSuffix(b.String(), "\n"+`"a;=1+1","b",1830000000`+"\n") {
 		t.Errorf("%q, %v", b.String(), err)
 	}
 }
@@ -107,11 +117,10 @@ func TestPermanentMembershipsAreReadBack(t *testing.T) {
 	for _, want := range [][]client.Membership{{dated, permanent}, {permanent, dated}} {
 		for _, format := range []string{"ndjson", "csv", "spreadsheet"} {
 			var b strings.Builder
-			write, err := writeLines(&b), error(nil)
-			if format != "ndjson" {
-				write, err = writeCSV(&b, format == "spreadsheet")
+			lines, err := newLines(&b, format)
+			for _, m := range want {
+				err = errors.Join(err, lines.write(compare.Row{ID: m.ID, Segment: m.Segment, Expiry: int64(m.Expiry)}))
 			}
-			err = errors.Join(err, write(source.Found{Membership: want[0]}), write(source.Found{Membership: want[1]}))
 			var got []client.Membership
 			err = errors.Join(err, (&source.File{From: strings.NewReader(b.String())}).Read(t.Context(), "", func(f source.Found) error {
 				got = append(got, f.Membership)

@@ -30,7 +30,7 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 	for user, id := range ids {
 		names[user] = string(id)
 	}
-	bits, err := m.headcount.SegmentBits(ctx, names, m.titles, client.UnixSeconds(horizon))
+	bits, err := m.headcount.SegmentBits(ctx, names, m.titles, client.UnixSeconds(horizon), client.Linearizable())
 	return audience.Holdings{Titles: len(m.titles), Bits: bits}, err
 }
 

@@ -39,9 +39,9 @@ func TestNamesSurviveASpreadsheet(t *testing.T) {
 		"a;=1+1", "a,b", "a\"b", "München", "日本", "sports", "Mon 5 Jan", "u;1",
 	}, converted...)
 	var exported, saved strings.Builder
-	row, err := beginCSV(&exported, true, source.DefaultColumns...)
+	lines, err := newLines(&exported, "spreadsheet")
 	for _, name := range names {
-		err = errors.Join(err, row(1830000000, name, name))
+		err = errors.Join(err, lines.write(row(name, name)))
 		if strings.Contains(exported.String(), `"'`+name+`",`) != slices.Contains(converted, name) {
 			t.Errorf("the apostrophe of %q is wrong", name)
 		}
@@ -61,7 +61,7 @@ func TestAPlainExportHasNoFormulaAndIsReadBack(t *testing.T) {
 	pieces := []string{"=", "+", "-", "@", "'", "'", "0", "7", "e", ".", "SUM(1)", "NaN", "é", " ", ",", ";", `"`, "|", `\`, "/"}
 	random := rand.New(rand.NewPCG(1, 1))
 	var exported strings.Builder
-	row, err := beginCSV(&exported, false, source.DefaultColumns...)
+	lines, err := newLines(&exported, "csv")
 	var names []string
 	for len(names) < 5000 {
 		name := ""
@@ -69,7 +69,7 @@ func TestAPlainExportHasNoFormulaAndIsReadBack(t *testing.T) {
 			name += pieces[random.IntN(len(pieces))]
 		}
 		if strings.Trim(name, ". ") != "" { // no record has such a name
-			names, err = append(names, name), errors.Join(err, row(1830000000, name, name))
+			names, err = append(names, name), errors.Join(err, lines.write(row(name, name)))
 		}
 	}
 	rows, unread := csv.NewReader(strings.NewReader(exported.String())).ReadAll()

@@ -3,6 +3,7 @@ package importer_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -287,10 +288,20 @@ func TestMessagesShortenLongValues(t *testing.T) {
 	}
 }
 
-func TestALookupHasALimit(t *testing.T) {
-	testenv.Long(t, "it reads ten million IDs")
-	ids, err := importer.ReadIDs(t.Context(), importer.Options{Out: io.Discard, From: &numbers{n: 10_000_001}})
-	if len(ids) != 0 || !strings.Contains(fmt.Sprint(err), "more than 10000000 IDs") {
-		t.Errorf("%d IDs: %v", len(ids), err)
+func TestTheIDsOfALookupKeepTheirOrderInAFile(t *testing.T) {
+	testenv.Long(t, "it reads more IDs than fit into memory")
+	from := &numbers{n: 3_000_000}
+	ids, err := importer.ReadIDs(t.Context(), importer.Options{Out: io.Discard, From: from})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ids.Close()
+	got, want := sha256.New(), sha256.New()
+	err = errors.Join(
+		ids.Each(func(id string) error { _, err := fmt.Fprintln(got, id); return err }),
+		from.Read(t.Context(), "", func(f source.Found) error { _, err := fmt.Fprintln(want, f.ID); return err }),
+	)
+	if err != nil || !bytes.Equal(got.Sum(nil), want.Sum(nil)) {
+		t.Errorf("other IDs have come back: %v", err)
 	}
 }

@@ -21,8 +21,17 @@ func TestWhenPostgreSQLHasWhatAShardHad(t *testing.T) {
 		"the leader's report is too old": {client.ShardStatus{Leader: "n1", Replicas: replicas(9, 10)}, false},
 		"there is no leader":             {client.ShardStatus{Replicas: replicas(10, 10)}, false},
 	} {
-		if got := copied(then, client.ClusterStatus{Shards: []client.ShardStatus{c.now}}); got != c.want {
+		if got := copied(nil, then, client.ClusterStatus{Shards: []client.ShardStatus{c.now}}); got != c.want {
 			t.Errorf("%s: %t", name, got)
+		}
+	}
+}
+
+func TestAVersionCountsAlthoughTheStatusIsOlder(t *testing.T) {
+	old := client.ClusterStatus{Shards: []client.ShardStatus{{Leader: "n1", Replicas: []client.ReplicaStatus{{Node: "n1", Index: 10}}}}}
+	for text, want := range map[string]bool{"0:10": true, "0:11": false, "0:10,1:1": false} {
+		if v, err := client.ParseVersion(text); err != nil || copied(v, old, old) != want {
+			t.Errorf("%s: not %t (%v)", text, want, err)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func fill(t *testing.T, url string) map[string]Member {
 	differing := make(map[string]Member)
 	for user := range 3 * fetchRows {
 		id := fmt.Sprint(user)
-		if m := (Member{id, cmp.Or(model["old"][id], Absent), cmp.Or(model[copytest.Draft][id], Absent)}); m.Old != m.New {
+		if m := (Member{ID: id, Old: cmp.Or(model["old"][id], Absent), New: cmp.Or(model[copytest.Draft][id], Absent)}); m.Old != m.New {
 			differing[id] = m
 		}
 	}
@@ -108,7 +108,7 @@ func TestEachShardGetsItsDifferences(t *testing.T) {
 			got, want := make(map[string]Member), maps.Clone(all)
 			maps.DeleteFunc(want, func(id string, _ Member) bool { return !owns([]byte(id)) })
 			for _, m := range slices.Concat(pieces...) {
-				got[m.ID] = m
+				got[m.ID] = Member{ID: m.ID, Old: m.Old, New: m.New}
 			}
 			if err != nil || d.Left != 0 || !maps.Equal(got, want) {
 				t.Errorf("shard %d has %d differences (%v), which are not the model's %d", shard, len(got), err, len(want))

@@ -16,10 +16,10 @@ import (
 
 func TestPiecesFitTheTimeThatOthersWait(t *testing.T) {
 	for perRow, want := range map[time.Duration]int{
-		0: 20_000, 20 * time.Microsecond: 20_000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
+		0: 100_000, 20 * time.Microsecond: 25_000, 250 * time.Microsecond: 2000, 50 * time.Millisecond: 500,
 	} {
 		for _, size := range []int{pieceRowsMin, pieceRowsMax} {
-			for range 6 {
+			for range 8 {
 				before := size
 				if size = fitPiece(size, time.Duration(size)*perRow); size > 2*before {
 					t.Errorf("a piece of %d rows follows one of %d", size, before)
