@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"encoding/json/v2"
 	"fmt"
 	"net/http"
 	"slices"
@@ -47,7 +46,7 @@ func (c *Client) Users(ctx context.Context, ids []string, options ...ReadOption)
 		if err := c.ask(ctx, r, map[string][]string{"IDs": batch}, &text); err != nil {
 			return nil, err
 		}
-		if err := json.Unmarshal(text, &reply); err != nil { // unlike version 1, it reads the text only once
+		if err := decodeLarge(text, &reply); err != nil {
 			return nil, fmt.Errorf("%s: decoding the reply: %w", r.doing, err)
 		}
 		users = append(users, reply.Users...)

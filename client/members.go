@@ -1,9 +1,8 @@
 package client
 
 import (
+	"bufio"
 	"context"
-	"encoding/json/jsontext"
-	jsonv2 "encoding/json/v2"
 	"fmt"
 	"io"
 	"iter"
@@ -101,10 +100,13 @@ func (c *Client) AllMembers(ctx context.Context, expression string, options ...R
 		}
 		defer stream.Close()
 		var user struct{ ID string }
-		for n, lines := 0, jsontext.NewDecoder(stream); ; n++ {
-			err := jsonv2.UnmarshalDecode(lines, &user)
-			if err == io.EOF {
+		for n, lines := 0, bufio.NewReaderSize(stream, 1<<16); ; n++ {
+			line, err := lines.ReadSlice('\n') // the buffer holds the longest ID, however it is escaped
+			if err == io.EOF && len(line) == 0 {
 				return
+			}
+			if err == nil {
+				err = decodeLarge(line, &user)
 			}
 			if err != nil {
 				yield("", fmt.Errorf("the list is incomplete, ask for it again: it broke off after %d of the members: %w (the node's log may say why)", n, err))

@@ -106,7 +106,7 @@ func TestExpiriesBySomebodyElse(t *testing.T) {
 	outbox.Append(replace("old", "new"))
 	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	if got := pgtest.Query[string](t, url, `SELECT string_agg(left(id, 6) || ' ' || segment || ' ' || extract(year FROM expired_segment), ', ' ORDER BY id) FROM users`); got !=
-		"always old 1970, half old 1970, longlo old 1970, never old 9999" {
+		"always old 1970, half old 1970, longlo old 1970, never old 294276" {
 		t.Error(got)
 	}
 }

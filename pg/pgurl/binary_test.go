@@ -17,7 +17,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(pgtest.Run(m)) }
 
 func transact(t *testing.T, do func(pgx.Tx) error) error {
-	return pgtest.OpenPool(t, pgtest.NewDatabase(t)).Transact(pgtest.Soon(t), pgurl.Tx{}, do)
+	return pgtest.OpenPool(t, pgtest.ServerURL()).Transact(pgtest.Soon(t), pgurl.Tx{Guard: `SELECT`}, do)
 }
 
 func TestExpiriesAreRoundedUpWithinTheirRange(t *testing.T) {

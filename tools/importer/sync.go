@@ -86,8 +86,21 @@ func isInSync(ctx context.Context, o Options, e audience.Expr, title string) (me
 	if err != nil || permanent.UsersCount != members {
 		return 0, false
 	}
-	_, _, err = headcount.Members(ctx, segment, client.Limit(1)) // a node refuses it if it doubts the segment's rows
-	return members, err == nil
+	return members, isCopyRight(ctx, headcount, title)
+}
+
+// isCopyRight reports whether PostgreSQL has a segment's writes and all erasures, and no node doubts its rows.
+func isCopyRight(ctx context.Context, headcount *client.Client, title string) bool {
+	_, version, err := headcount.ReplacedSince(ctx, client.Quote(title), nil)
+	if err != nil {
+		return false
+	}
+	if _, _, err := headcount.Members(ctx, client.Quote(title), client.Limit(1)); err != nil { // it also waits for the copy
+		return false
+	}
+	progress, err := headcount.CopyProgress(ctx, client.AtLeast(version))
+	concernsIt := func(q client.QuarantinedSegment) bool { return q.Segment == "" || q.Segment == title }
+	return err == nil && progress.Stage == client.CopyDone && !slices.ContainsFunc(progress.Quarantined, concernsIt)
 }
 
 func (m *importer) sync(ctx context.Context, expression, title string, listing []client.ReadOption) error {

@@ -20,16 +20,17 @@ const pauseMin, pauseMax = 10 * time.Millisecond, 250 * time.Millisecond
 
 // Snapshot calls read in one snapshot, without a time limit. zone applies to timestamps without a time zone.
 func Snapshot(ctx context.Context, c *pgx.Conn, zone *time.Location, read func(pgx.Tx) error) error {
-	return pgx.BeginTxFunc(ctx, c, snapshot(c, zone), read)
+	return pgx.BeginTxFunc(ctx, c, snapshot(c, map[string]string{"timezone": zone.String()}), read)
 }
 
-// Start begins a transaction like that of [Snapshot]. The caller must roll it back.
+// Start begins a transaction like that of [Snapshot], beside one that may be open on another connection. The caller must roll it
+// back. It does not wait long for a lock, because whoever holds it up may be waiting for that other transaction.
 func Start(ctx context.Context, c *pgx.Conn, zone *time.Location) (pgx.Tx, error) {
-	return c.BeginTx(ctx, snapshot(c, zone))
+	return c.BeginTx(ctx, snapshot(c, map[string]string{"timezone": zone.String(), "lock_timeout": "30s"}))
 }
 
-func snapshot(c *pgx.Conn, zone *time.Location) pgx.TxOptions {
-	o := pgurl.Of(c).Begin(pgurl.Tx{Snapshot: true, Unlimited: true, Settings: map[string]string{"timezone": zone.String()}})
+func snapshot(c *pgx.Conn, settings map[string]string) pgx.TxOptions {
+	o := pgurl.Of(c).Begin(pgurl.Tx{Snapshot: true, Unlimited: true, Settings: settings})
 	o.BeginQuery += "; " + pglayout.SQLAllowPolicies
 	return o
 }
