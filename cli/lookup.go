@@ -73,7 +73,7 @@ func withUsers(c *cobra.Command, args []string, flags listFlags, paths []string,
 
 const (
 	lookupUsers    = 1000 // of a request
-	lookupRequests = 4    // at once
+	lookupRequests = 2    // at once: more delay the writes beside them
 )
 
 // lookUp prints the users as their replies come.

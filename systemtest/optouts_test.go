@@ -125,8 +125,11 @@ func TestASyncReplacesOnlyWhatDiffers(t *testing.T) {
 	sync("2 now")
 	sync(equal)
 
-	postgres.Execute(t, s.database, `DELETE FROM users WHERE segment = 'vip' AND id = 'cy'`)
-	sync("2 now")
+	s.put("buyers", "30d", formatEach("u%d", 10)...)
+	sync("12 now")
+	sync("already equal")
+	postgres.Execute(t, s.database, `DELETE FROM users WHERE segment = 'vip' AND id = 'u7'`)
+	sync("12 now")
 	harness.WaitSaying(t, " 0 different", "verify", "--dsn", s.database, "--url", s.Nodes[0].Base)
 }
 

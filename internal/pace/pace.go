@@ -1,5 +1,5 @@
 // Package pace slows background work down in proportion to the rate of writes. A goroutine gets a [Pacer] and calls [Pacer.Yield]
-// often. Scans, the sweep, snapshots, backups and the preparation of a split all use it.
+// often. Scans, member lists, the sweep, snapshots, backups and the preparation of a split all use it.
 //
 // The measure is the rate of records that the process applies, in all its shards, because they share its processors. Each record
 // claims half a millisecond of a processor. That is about five times what it takes, since a write is answered soon only if a

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"headcount/internal/audience"
+	"headcount/internal/pace"
 )
 
 // Memory gives access to the cluster's in-memory state, against which the users from PostgreSQL are checked before they are
@@ -28,6 +29,9 @@ var ErrReplaced = errors.New("a segment of this list was emptied or replaced whi
 // expirySlack is in seconds. It allows for a replica, or PostgreSQL, whose clock is ahead.
 const expirySlack = 30
 
+// usersPerYield are checked in a fraction of a millisecond. Then a node yields to writes.
+const usersPerYield = 1024
+
 // check calls take for the users of a batch whom both their rows and memory put into the audience. Every list gets its users from
 // here. The rows keep their say because a restored cluster may have lost an opt-out that PostgreSQL has.
 func (s *selection) check(ctx context.Context, b *batch, take Take) error {
@@ -43,7 +47,11 @@ func (s *selection) check(ctx context.Context, b *batch, take Take) error {
 	}
 	user := memberships{expiries: make([]int64, len(s.Expr.Titles))}
 	withheld, soon := 0, s.Now()+expirySlack
+	pacer := pace.New()
 	for i, id := range b.ids {
+		if i%usersPerYield == 0 {
+			pacer.Yield(ctx)
+		}
 		inMemory := func(title int) bool { return held.Has(i, title) }
 		// A row that has expired counts if its bucket has not ended or its renewal is on the way, and not if it was written
 		// too late. Only memory knows which.

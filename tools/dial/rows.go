@@ -2,6 +2,9 @@ package dial
 
 import (
 	"context"
+	"errors"
+	"fmt"
+	"net/http"
 
 	"headcount/client"
 	"headcount/pg/compare"
@@ -18,5 +21,13 @@ func Expiries(ctx context.Context, headcount *client.Client, rows []compare.Row)
 	for i, expiry := range held {
 		expiries[i] = int64(expiry)
 	}
-	return expiries, err
+	return expiries, ExplainUnknownPath(err)
+}
+
+// ExplainUnknownPath completes the error of a request that checks rows.
+func ExplainUnknownPath(err error) error {
+	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusNotFound {
+		return fmt.Errorf("%w; upgrade the nodes to the release of this command, and let proxies pass the paths under /users/lookup/", err)
+	}
+	return err
 }

@@ -15,6 +15,9 @@ import (
 	"headcount/tools/pgread"
 )
 
+// statusAgeMax is how old a node's status of another node may be.
+const statusAgeMax = 3 * time.Second
+
 // followReplacements is [exporter.followCluster], and once more if a segment was replaced during that wait. Otherwise the
 // export could fail for a replacement that its snapshot has.
 func (x *exporter) followReplacements(ctx context.Context, deadline time.Time) error {
@@ -141,6 +144,9 @@ func (x *exporter) checkCopy(ctx context.Context) error {
 
 // waitForCopy waits until PostgreSQL has the writes that were acknowledged before the export's first linearizable read.
 func (x *exporter) waitForCopy(ctx context.Context, deadline time.Time) error {
+	if soonest := time.Now().Add(statusAgeMax); deadline.Before(soonest) {
+		deadline = soonest // or a copy that has caught up could seem late
+	}
 	whole, err := pgread.AwaitCopy(ctx, x.headcount, x.database, x.memory.copied, deadline)
 	if err == nil && !whole {
 		return memberlists.Lacking("give a longer --wait than %s, and see headcount status", x.Wait)

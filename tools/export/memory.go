@@ -6,6 +6,7 @@ import (
 	"headcount/client"
 	"headcount/internal/audience"
 	"headcount/pg/pglayout"
+	"headcount/tools/dial"
 )
 
 // memory is the cluster as a [memberlists.Memory] and a [memberlists.Auditor], through its API.
@@ -31,7 +32,7 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 		names[user] = string(id)
 	}
 	bits, err := m.headcount.SegmentBits(ctx, names, m.titles, client.UnixSeconds(horizon), client.Linearizable())
-	return audience.Holdings{Titles: len(m.titles), Bits: bits}, err
+	return audience.Holdings{Titles: len(m.titles), Bits: bits}, dial.ExplainUnknownPath(err)
 }
 
 func (m *memory) Sizes(ctx context.Context, titles []string) (map[string]int64, error) {

@@ -21,8 +21,9 @@ import (
 	"headcount/tools/source"
 )
 
-// checksMax is how many pages of the whole table are being checked at once.
-const checksMax = 3
+// checksMax is how many pages of the whole table are being checked at once. Three save a sixth of the time, but triple the p99 of
+// the writes beside them.
+const checksMax = 1
 
 var errHalfChanged = errors.New("a large segment is being emptied or replaced, and PostgreSQL has only a part of it: " +
 	"headcount status shows how many rows are left. Export again after that, or give a longer --wait")

@@ -44,7 +44,7 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 			m.say("warning: the segment %q, which the audience names, has no members", part)
 		}
 	}
-	if members, equal := isInSync(ctx, o, e, title); equal {
+	if members, equal := isInSync(ctx, o, e, title, listing); equal {
 		m.say("%q is already equal to the audience, with %s", title, display.Counted(int64(members), "member"))
 		return nil
 	}
@@ -64,9 +64,9 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 // comparisonMax is longer than a node lets an audience wait and run.
 const comparisonMax = time.Minute
 
-// isInSync reports whether replacing a segment with an audience would change nothing, in memory or in PostgreSQL. It needs no ID for
+// isInSync reports whether replacing a segment with an audience would change nothing. It needs no ID for
 // that. In any doubt it reports false, so that the replacement meets the cause, or repairs it.
-func isInSync(ctx context.Context, o Options, e audience.Expr, title string) (members uint64, equal bool) {
+func isInSync(ctx context.Context, o Options, e audience.Expr, title string, listing []client.ReadOption) (members uint64, equal bool) {
 	headcount, err := o.As.Dial(o.URL, client.Options{AttemptTimeout: comparisonMax}) // it does not retry
 	if err != nil {
 		return 0, false
@@ -78,29 +78,35 @@ func isInSync(ctx context.Context, o Options, e audience.Expr, title string) (me
 		return 0, false
 	}
 	differing, err := headcount.Audience(ctx, fmt.Sprintf("((%s) AND NOT %s) OR (%[2]s AND NOT (%[1]s))", e, segment), client.Linearizable())
-	isExcluded := func(title string) bool { return slices.Contains(e.Excluded(), title) }
-	if err != nil || differing.UsersCount > 0 || slices.ContainsFunc(differing.EmptySegments, isExcluded) {
+	if err != nil || differing.UsersCount > 0 {
 		return 0, false
 	}
 	permanent, err := headcount.Audience(ctx, segment, client.Linearizable(), client.AsOf(client.Never-1))
 	if err != nil || permanent.UsersCount != members {
 		return 0, false
 	}
-	return members, isCopyRight(ctx, headcount, title)
+	return members, isCopyUndoubted(ctx, headcount, e, title, listing)
 }
 
-// isCopyRight reports whether PostgreSQL has a segment's writes and all erasures, and no node doubts its rows.
-func isCopyRight(ctx context.Context, headcount *client.Client, title string) bool {
+// isCopyUndoubted reports whether a node would list both the audience and the segment, and PostgreSQL has refused none of their writes
+// and no erasure.
+func isCopyUndoubted(ctx context.Context, headcount *client.Client, e audience.Expr, title string, listing []client.ReadOption) bool {
 	_, version, err := headcount.ReplacedSince(ctx, client.Quote(title), nil)
 	if err != nil {
 		return false
 	}
-	if _, _, err := headcount.Members(ctx, client.Quote(title), client.Limit(1)); err != nil { // it also waits for the copy
+	if _, _, err := headcount.Members(ctx, e.String(), append(slices.Clip(listing), client.Limit(1))...); err != nil { // it waits for the copy
+		return false
+	}
+	const nearlyLastID = "~" // a last page counts the segment's rows, and so finds that one is missing
+	if _, _, err := headcount.Members(ctx, client.Quote(title), client.After(nearlyLastID)); err != nil {
 		return false
 	}
 	progress, err := headcount.CopyProgress(ctx, client.AtLeast(version))
-	concernsIt := func(q client.QuarantinedSegment) bool { return q.Segment == "" || q.Segment == title }
-	return err == nil && progress.Stage == client.CopyDone && !slices.ContainsFunc(progress.Quarantined, concernsIt)
+	concernsThem := func(q client.QuarantinedSegment) bool {
+		return q.Segment == "" || q.Segment == title || slices.Contains(e.Titles, q.Segment)
+	}
+	return err == nil && progress.Stage == client.CopyDone && !slices.ContainsFunc(progress.Quarantined, concernsThem)
 }
 
 func (m *importer) sync(ctx context.Context, expression, title string, listing []client.ReadOption) error {

@@ -11,6 +11,7 @@ import (
 type job struct {
 	name  string
 	args  []string // of the command; none: then alone is timed
+	stdin string   // a file of the inputs; "": none
 	plain []step
 
 	before    func(*site, context.Context) error // is not timed; may be nil
@@ -92,7 +93,7 @@ func jobs() []job {
 			plain: read(`SELECT id, expired_segment FROM users WHERE segment = 'vip' AND `+live+` ORDER BY id`, "csv"),
 		},
 		{name: "members", args: []string{"members", "vip AND NOT optout"}, plain: read(reachable+` ORDER BY id`, "text")},
-		{name: "lookup", args: strings.Fields("lookup --file some.csv"), plain: lookup},
+		{name: "lookup", args: strings.Fields("lookup -"), stdin: "some.csv", plain: lookup},
 		{name: "verify", args: strings.Fields("verify"), plain: readAll},
 		{
 			name: "a ranking", args: strings.Fields("rank s2"),

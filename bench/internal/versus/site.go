@@ -106,7 +106,7 @@ func (s *site) settle(ctx context.Context) error {
 // doOurs does a job with Headcount, until PostgreSQL has its writes.
 func (s *site) doOurs(ctx context.Context, j job) (peakMiB float64, err error) {
 	if j.args != nil {
-		peakMiB, err = s.command(ctx, j.args...)
+		peakMiB, err = s.command(ctx, j)
 	}
 	if err == nil && j.then != nil {
 		err = j.then(s, ctx)
@@ -118,11 +118,19 @@ func (s *site) doOurs(ctx context.Context, j job) (peakMiB float64, err error) {
 }
 
 // command runs the program among the inputs, and drops its output.
-func (s *site) command(ctx context.Context, args ...string) (peakMiB float64, _ error) {
+func (s *site) command(ctx context.Context, j job) (peakMiB float64, _ error) {
 	var said bytes.Buffer
-	command := exec.CommandContext(ctx, s.program, args...)
+	command := exec.CommandContext(ctx, s.program, j.args...)
 	command.Dir, command.Stderr = s.dir, &said
 	command.Env = append(os.Environ(), "HEADCOUNT_URL="+strings.Join(s.cluster.URLs(), ","), "HEADCOUNT_POSTGRES_URL="+s.server.URL())
+	if j.stdin != "" {
+		file, err := os.Open(filepath.Join(s.dir, j.stdin))
+		if err != nil {
+			return 0, err
+		}
+		defer func() { _ = file.Close() }() // it is only read
+		command.Stdin = file
+	}
 	if err := command.Start(); err != nil {
 		return 0, err
 	}
@@ -216,7 +224,7 @@ func (s *site) vacuum(ctx context.Context) error {
 }
 
 func (s *site) saveAudience(ctx context.Context) error {
-	_, err := s.command(ctx, "saved", "put", "reachable", "vip AND NOT optout")
+	_, err := s.command(ctx, job{args: []string{"saved", "put", "reachable", "vip AND NOT optout"}})
 	return err
 }
 

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"headcount/fsm"
 	"headcount/internal/audience"
+	"headcount/internal/pace"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 	"headcount/node/internal/shards"
@@ -20,16 +20,13 @@ type holdingsOf struct {
 	Titles      []string
 }
 
-var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, lookupTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, q holdingsOf) (audience.Holdings, error) {
-	users, err := parseUsers(q.Users)
-	if err != nil {
-		return audience.Holdings{}, err
-	}
-	held, owned := r.Machine.Holdings(q.At, q.Horizon, users, q.Titles)
-	if !owned {
-		return held, errInFlux
-	}
-	return held, nil
+var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, lookupTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q holdingsOf) (audience.Holdings, error) {
+	all := audience.NewHoldings(len(q.Users)/userHashBytes, len(q.Titles))
+	return all, inSteps(ctx, q.Users, func(first int, users []fsm.UserHash) (owned bool) {
+		held, owned := r.Machine.Holdings(q.At, q.Horizon, users, q.Titles)
+		copy(all.Bits[first*len(all.Row(0)):], held.Bits)
+		return owned
+	})
 }}
 
 // expiriesOf has the arguments of [fsm.Machine.Expiries].
@@ -39,17 +36,20 @@ type expiriesOf struct {
 	Titles []string
 }
 
-var expiriesQuery = query[expiriesOf, []int64]{peers.KindExpiries, lookupTimeout, func(_ context.Context, _ *Reader, r *replica.Replica, q expiriesOf) ([]int64, error) {
-	users, err := parseUsers(q.Users)
-	if err != nil || len(users) != len(q.Titles) {
+var expiriesQuery = query[expiriesOf, []int64]{peers.KindExpiries, lookupTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q expiriesOf) ([]int64, error) {
+	if len(q.Users) != len(q.Titles)*userHashBytes {
 		return nil, errDamagedUsers
 	}
-	expiries, owned := r.Machine.Expiries(q.At, users, q.Titles)
-	if !owned {
-		return nil, errInFlux
-	}
-	return expiries, nil
+	all := make([]int64, len(q.Titles))
+	return all, inSteps(ctx, q.Users, func(first int, users []fsm.UserHash) (owned bool) {
+		expiries, owned := r.Machine.Expiries(q.At, users, q.Titles[first:][:len(users)])
+		copy(all[first:], expiries)
+		return owned
+	})
 }}
+
+// stepUsers are hashed or looked up in a fraction of a millisecond. Between two steps, the work yields to writes.
+const stepUsers = 512
 
 const userHashBytes = len(fsm.UserHash{})
 
@@ -58,26 +58,37 @@ var (
 	errOtherUsers   = errors.New("a replica has answered for other users than it was asked about")
 )
 
-func parseUsers(hashes []byte) ([]fsm.UserHash, error) {
-	users := make([]fsm.UserHash, 0, len(hashes)/userHashBytes)
-	for encoded := range slices.Chunk(hashes, userHashBytes) {
-		user, ok := fsm.ParseUserHash(encoded)
-		if !ok {
-			return nil, errDamagedUsers
+// inSteps calls read with some users at a time, and the position of the first.
+func inSteps(ctx context.Context, hashes []byte, read func(first int, users []fsm.UserHash) (owned bool)) error {
+	pacer, users := pace.New(), make([]fsm.UserHash, 0, stepUsers)
+	for first := 0; len(hashes) > 0; first += len(users) {
+		for users = users[:0]; len(users) < stepUsers && len(hashes) > 0; hashes = hashes[userHashBytes:] {
+			user, ok := fsm.ParseUserHash(hashes[:min(len(hashes), userHashBytes)])
+			if !ok {
+				return errDamagedUsers
+			}
+			users = append(users, user)
 		}
-		users = append(users, user)
+		if !read(first, users) {
+			return errInFlux
+		}
+		pacer.Yield(ctx)
 	}
-	return users, nil
+	return nil
 }
 
 // divideUsers returns, by shard, the hashes of its users and their positions in ids.
-func (c *core) divideUsers(ids [][]byte, least floor) (hashes [][]byte, positions [][]int) {
+func (c *core) divideUsers(ctx context.Context, ids [][]byte, least floor) (hashes [][]byte, positions [][]int) {
 	hashes, positions = make([][]byte, len(c.Shards)), make([][]int, len(c.Shards))
 	for number := range c.Shards {
 		share := len(ids) / len(c.Shards)
 		hashes[number], positions[number] = make([]byte, 0, share*userHashBytes), make([]int, 0, share)
 	}
+	pacer := pace.New()
 	for position, id := range ids {
+		if position%stepUsers == 0 {
+			pacer.Yield(ctx)
+		}
 		user := fsm.HashUser([16]byte(c.Document.Birth.HashKey), id)
 		number := c.holder(c.ShardOfHash(user), least).Number
 		hashes[number] = append(hashes[number], user[:]...)
@@ -94,7 +105,7 @@ func (rd *Reader) Holdings(ctx context.Context, r Freshness, ids [][]byte, title
 // holdings asks all shards at once which of the segments their users are in. It sets q.Users.
 func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q holdingsOf) (audience.Holdings, error) {
 	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) (audience.Holdings, error) {
-		hashes, positions := c.divideUsers(ids, least)
+		hashes, positions := c.divideUsers(ctx, ids, least)
 		held := audience.NewHoldings(len(ids), len(q.Titles))
 		return held, c.askHolders(ctx, r, least, positions, func(ctx context.Context, s *shards.Shard, index uint64) error {
 			reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[s.Number], q.Titles})
@@ -110,7 +121,7 @@ func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q hol
 func (rd *Reader) Expiries(ctx context.Context, r Freshness, ids [][]byte, titles []string) ([]int64, error) {
 	at := rd.Clock.Now()
 	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) ([]int64, error) {
-		hashes, positions := c.divideUsers(ids, least)
+		hashes, positions := c.divideUsers(ctx, ids, least)
 		expiries := make([]int64, len(ids))
 		return expiries, c.askHolders(ctx, r, least, positions, func(ctx context.Context, s *shards.Shard, index uint64) error {
 			own := positions[s.Number]

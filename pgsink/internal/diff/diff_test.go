@@ -17,6 +17,7 @@ import (
 
 	"headcount/internal/testenv/copytest"
 	"headcount/internal/testenv/pgtest"
+	"headcount/pgsink/internal/batch"
 	"headcount/pgsink/internal/dbtest"
 )
 
@@ -57,10 +58,12 @@ func fill(t *testing.T, url string) map[string]Member {
 		exec(`INSERT INTO users SELECT unnest($1::text[]), $2, to_timestamp(unnest($3::bigint[]))`, ids, title, expiries)
 		put(title, ids, expiries)
 	}
+	locations := pgtest.Query[map[string]batch.Location](t, url,
+		`SELECT json_object_agg(id, ((ctid::text::point)[0] * 65536 + (ctid::text::point)[1])::bigint) FROM users WHERE segment = 'old'`)
 	differing := make(map[string]Member)
 	for user := range 3 * fetchRows {
 		id := fmt.Sprint(user)
-		if m := (Member{ID: id, Old: cmp.Or(model["old"][id], Absent), New: cmp.Or(model[copytest.Draft][id], Absent)}); m.Old != m.New {
+		if m := (Member{id, cmp.Or(model["old"][id], Absent), cmp.Or(model[copytest.Draft][id], Absent), locations[id]}); m.Old != m.New {
 			differing[id] = m
 		}
 	}
@@ -108,7 +111,7 @@ func TestEachShardGetsItsDifferences(t *testing.T) {
 			got, want := make(map[string]Member), maps.Clone(all)
 			maps.DeleteFunc(want, func(id string, _ Member) bool { return !owns([]byte(id)) })
 			for _, m := range slices.Concat(pieces...) {
-				got[m.ID] = Member{ID: m.ID, Old: m.Old, New: m.New}
+				got[m.ID] = m
 			}
 			if err != nil || d.Left != 0 || !maps.Equal(got, want) {
 				t.Errorf("shard %d has %d differences (%v), which are not the model's %d", shard, len(got), err, len(want))

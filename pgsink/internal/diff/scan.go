@@ -58,7 +58,7 @@ const (
 	// counts as expired, so that it is either written or deleted.
 	sqlQuarantined = `SELECT id, to_timestamp(CASE WHEN $2 THEN 0 ELSE least(greatest(expiry, 0), $3::bigint) END), '(0,0)'::tid FROM quarantine WHERE segment = $1 AND op = 'put'`
 
-	fetchRows   = 10_000
+	fetchRows   = 4096
 	fetchChunks = 4
 )
 

@@ -239,7 +239,7 @@ func (w *worker) writeDifferences(ctx context.Context, number uint64, title, oth
 			}
 			slowest = max(slowest, took)
 		}
-		size = fitPiece(size, slowest)
+		size = fitPiece(len(pieces[0]), slowest)
 	}
 	return w.dropChunks(ctx, *oldChunks)
 }

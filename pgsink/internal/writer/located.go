@@ -15,9 +15,9 @@ const (
 	sqlByLocation = `SELECT set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), set_config('work_mem', '16MB', true)`
 
 	// sqlDeleteLocated checks the keys, because a row may have moved, and another may be in its place. Their odd form keeps PostgreSQL
-	// from the indexes, and makes it hash the IDs.
+	// from the indexes, and makes it hash the IDs. It finds no row in a partitioned table, where each location is in every partition.
 	sqlDeleteLocated = `
-DELETE FROM users WHERE ctid = ANY ($1::text::tid[]) AND segment || '' = $2::text AND (id IN (SELECT unnest($3::text[]))) IS TRUE`
+DELETE FROM ONLY users WHERE ctid = ANY ($1::text::tid[]) AND segment || '' = $2::text AND (id IN (SELECT unnest($3::text[]))) IS TRUE`
 
 	sqlHasQuarantine = `SELECT EXISTS (SELECT FROM quarantine)`
 )

@@ -36,12 +36,19 @@ func TestALocationNeverDeletesAnotherRow(t *testing.T) {
 				effect.Deletes.AddLocated(id, "a", batch.Location(locations[i]))
 			}
 			pgtest.Exec(t, url, change)
+			pgtest.Exec(t, url, `CREATE SEQUENCE statements;
+				CREATE FUNCTION tally() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('statements'); RETURN NULL; END $$;
+				CREATE TRIGGER tally AFTER DELETE ON users EXECUTE FUNCTION tally()`)
 			if err := w.Write(pgtest.Soon(t), Flush{To: After(7), Entry: 7, Effect: effect}); err != nil {
 				t.Fatal(err)
 			}
 			const left = `SELECT concat_ws(' ', (SELECT count(*) ` + even + `), (SELECT count(*) FROM users), (SELECT count(*) FROM quarantine))`
 			if got := pgtest.Query[string](t, url, left); got != "0 1500 0" {
 				t.Errorf("the deleted rows, all rows and the quarantine count %s", got)
+			}
+			hasMoved := name != "nothing has moved" && name != "a deletion was refused"
+			if byKey := pgtest.Query[bool](t, url, `SELECT last_value > 1 FROM statements`); byKey != hasMoved {
+				t.Errorf("deleted again by key: %t", byKey)
 			}
 		})
 	}
