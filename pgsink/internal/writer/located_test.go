@@ -14,7 +14,7 @@ import (
 func TestALocationNeverDeletesAnotherRow(t *testing.T) {
 	for name, change := range map[string]string{
 		"nothing has moved":       `SELECT`,
-		"some rows are updated":   `UPDATE users SET updated_at = now() WHERE id LIKE '%7'`,
+		"some rows are updated":   `UPDATE users SET updated_at = now() WHERE id LIKE '%6'`,
 		"the table is rewritten":  `CLUSTER users USING users_segment_expires_by`,
 		"some rows have gone":     `DELETE FROM users WHERE segment = 'a' AND id LIKE '%4'`,
 		"a deletion was refused":  `INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index) VALUES ('delete', 'u2', 'a', '', '', '', 0, 1)`,
