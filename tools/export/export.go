@@ -79,7 +79,7 @@ type exporter struct {
 }
 
 // Run writes all memberships in the format of an import, or the users of an expression, each with the time at which it leaves
-// the audience if nothing more is written. Both are in the order of the IDs.
+// the audience if nothing more is written. Only these users are in the order of their IDs.
 //
 // It waits until PostgreSQL has the writes that were acknowledged before the call, and streams from one snapshot what the cluster
 // confirms. It fails if that may not be all.

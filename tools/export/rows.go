@@ -156,11 +156,11 @@ func (x *exporter) eachCheckedRow(ctx context.Context, tx pgx.Tx, take func(comp
 	return table.Audit(ctx, x.All, x.memory.replacedSinceSnapshot)
 }
 
-// eachPage reads the table in the order of its IDs and titles.
+// eachPage reads the table in no order. Sorting takes PostgreSQL longer than all else, and room on its disk.
 func (x *exporter) eachPage(ctx context.Context, tx pgx.Tx, take func([]compare.Row) error) error {
-	clauses := `ORDER BY id::text COLLATE "C", segment::text COLLATE "C"`
+	clauses := ""
 	if !x.All {
-		clauses = fmt.Sprintf(`WHERE expired_segment > to_timestamp(%d) %s`, x.view.At, clauses)
+		clauses = fmt.Sprintf(`WHERE expired_segment > to_timestamp(%d)`, x.view.At)
 	}
 	return pgread.EachPage(ctx, tx, clauses, func(page []compare.Row) error {
 		for i := range page {
