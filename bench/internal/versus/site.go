@@ -68,7 +68,7 @@ func onSite(ctx context.Context, o Options, program string, in inputs, do func(*
 	nodes.Program, nodes.Postgres = program, s.server.URL()
 	nodes.Settings = local.Settings{
 		"http": {"member_lists: true"}, "cluster": {"segments_max: 100000"}, "changes": {s.receiver.setting("hooked")},
-		"postgres": {"check_every: off"}, // or it falls into long runs only
+		"postgres": {"check_every: 0s"}, // or it falls into long runs only
 	}.With(nodes.Settings)
 	if s.cluster, err = local.Start(ctx, nodes); err != nil {
 		return err
