@@ -73,7 +73,7 @@ func withUsers(c *cobra.Command, args []string, flags listFlags, paths []string,
 
 const (
 	lookupUsers    = 1000 // of a request
-	lookupRequests = 2    // at once: more delay the writes beside them
+	lookupRequests = 1    // at once. Two save a quarter of the time, but delay the writes beside them by a third.
 )
 
 // lookUp prints the users as their replies come.
