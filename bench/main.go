@@ -8,7 +8,7 @@
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
 //	go run ./bench compare --workload day --scale 0.1 --only headcount,watching --bulk-only --expiries 1000000
-//	go run ./bench compare --workload views --scale 0.3 --runs 5 --duration 10s
+//	go run ./bench compare --workload views --scale 0.1 --runs 5 --duration 6s
 //	go run ./bench compare --workload night --held 5000000 --against OLD
 //	go run ./bench failover --times 20  kills, pauses and stops leaders
 //	go run ./bench audiences --population wide --against OLD

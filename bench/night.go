@@ -8,7 +8,6 @@ import (
 	"io"
 	"maps"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -22,7 +21,6 @@ import (
 	"headcount/bench/local"
 	"headcount/client"
 	"headcount/internal/testenv/population"
-	"headcount/tools/verify"
 )
 
 const (
@@ -89,7 +87,7 @@ func (r *nightRun) run(ctx context.Context, name string, steps []string, found *
 		}
 	}
 	r.statePeaks(name + "'s night")
-	return verify.Run(ctx, verify.Options{URL: r.cluster.URLs()[0], DSN: r.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: found.Progress})
+	return r.cluster.Run(ctx, "verify", "--wait", awaitMax.String())
 }
 
 func (r *nightRun) step(ctx context.Context, step string) error {
@@ -116,20 +114,11 @@ func (r *nightRun) step(ctx context.Context, step string) error {
 	if err != nil {
 		return err
 	}
-	err = r.measure(ctx, step, func() error { return r.command(ctx, "import", append(flags, file)...) })
+	err = r.measure(ctx, step, func() error { return r.cluster.Run(ctx, "import", append(flags, file)...) })
 	if err != nil || step != "watched" {
 		return err
 	}
 	return r.checkEvents(ctx, page.Next)
-}
-
-// command runs a subcommand of the measured program against the first node.
-func (r *nightRun) command(ctx context.Context, name string, args ...string) error {
-	said, err := exec.CommandContext(ctx, r.nodes.Program, append([]string{name, "--url", r.cluster.URLs()[0]}, args...)...).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w: %s", name, err, said)
-	}
-	return nil
 }
 
 func nightID(i int) string { return fmt.Sprintf("u%016x", uint64(i)*0x9E3779B97F4A7C15) }

@@ -13,7 +13,6 @@ import (
 	"headcount/bench/internal/report"
 	"headcount/bench/local"
 	"headcount/client"
-	"headcount/tools/verify"
 )
 
 const (
@@ -253,9 +252,8 @@ func (w *watched) check(ctx context.Context) error {
 		return nil
 	}
 	began := time.Now()
-	err := verify.Run(ctx, verify.Options{URL: w.cluster.URLs()[0], DSN: w.cluster.PostgresURL(), Zone: time.UTC, Wait: awaitMax, Out: w.found.Progress})
-	if err != nil {
-		return fmt.Errorf("verify: %w", err)
+	if err := w.cluster.Run(ctx, "verify", "--wait", awaitMax.String()); err != nil {
+		return err
 	}
 	w.found.State("verify ends equal, s", time.Since(began).Seconds())
 	return nil

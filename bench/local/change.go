@@ -41,6 +41,16 @@ func (c *Cluster) Join(ctx context.Context) error {
 	}
 }
 
+// Run runs a command of the cluster's own program against its first node and its database.
+func (c *Cluster) Run(ctx context.Context, name string, args ...string) error {
+	command := exec.CommandContext(ctx, c.options.Program, append([]string{name, "--url", c.URLs()[0]}, args...)...)
+	command.Env = append(os.Environ(), postgresVariable+"="+c.options.Postgres)
+	if said, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("headcount %s: %w: %s", name, err, said)
+	}
+	return nil
+}
+
 // Restore stops the nodes, removes their data, restores a backup on the first, and starts all of them. It returns how
 // long the restore took, and does not wait until the nodes are ready.
 func (c *Cluster) Restore(ctx context.Context, backup string) (took time.Duration, err error) {
