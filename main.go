@@ -14,10 +14,8 @@ import (
 	"headcount/internal/timerslack"
 )
 
-// ballast raises the heap at which Go collects garbage. A command that streams keeps only a few MiB, and would otherwise spend
+// ballastBytes raise the heap at which Go collects garbage. A command that streams keeps only a few MiB, and would otherwise spend
 // a third of its time on collections. Nothing touches the ballast, so only the further garbage takes memory.
-var ballast []byte
-
 const ballastBytes = 32 << 20
 
 // main begins in the process's first thread: see timerslack.Raise.
@@ -34,11 +32,14 @@ func main() {
 	runtime.UnlockOSThread()
 	ctx, stop := signal.NotifyContext(context.Background(), stopSignals(serves)...)
 	defer stop()
+	var ballast []byte
 	if len(os.Args) > 1 && os.Args[1] != "serve" && os.Args[1] != "dev" {
 		context.AfterFunc(ctx, stop) // a second signal ends what waits for a pipe that nobody opens
 		ballast = make([]byte, ballastBytes)
 	}
-	os.Exit(cli.Main(ctx, os.Args[1:], os.Stdout, errs))
+	status := cli.Main(ctx, os.Args[1:], os.Stdout, errs)
+	runtime.KeepAlive(ballast)
+	os.Exit(status)
 }
 
 // stopSignals are the signals that ask a command to end in order. A node decides for itself what SIGHUP means.
