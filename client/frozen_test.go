@@ -40,6 +40,10 @@ func newFreezable(t *testing.T, onWork func(*freezable)) *freezable {
 			io.WriteString(w, `{"step":"done"}`)
 		case r.Method == http.MethodDelete && r.URL.Path == "/users":
 			io.WriteString(w, `{"users":[{}]}`)
+		case r.URL.Path == "/users/lookup/expiries":
+			io.WriteString(w, `{"expiries":[0]}`)
+		case r.URL.Path == "/users/lookup/segments":
+			io.WriteString(w, `{"bits":"AA=="}`)
 		default:
 			io.WriteString(w, "null\n")
 		}
@@ -56,7 +60,8 @@ func callMethod(ctx context.Context, c *client.Client, name string) error {
 	method := reflect.ValueOf(c).MethodByName(name)
 	member := client.Membership{ID: "u1", Segment: "a"}
 	removal := client.Change{Membership: member, Remove: true}
-	samples := []any{ctx, "a", []string{"a"}, member, removal, slices.Values([]client.Membership{member}), slices.Values([]client.Change{removal})}
+	members := []client.Membership{member}
+	samples := []any{ctx, "a", []string{"a"}, member, removal, members, slices.Values(members), slices.Values([]client.Change{removal})}
 	var args []reflect.Value
 	for in := range method.Type().Ins() {
 		arg := reflect.Zero(in)
