@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -14,7 +15,8 @@ import (
 )
 
 const lookupHelp = `The IDs are the arguments, or are in the files of --file, which are read as headcount import and headcount erase read them.
-A plain list needs no header. If the only argument is -, the command reads standard input in the same way.`
+A plain list needs no header. If the only argument is -, the command reads standard input in the same way.
+Users are printed as the replies come, in the order of the input and as often as it names them.`
 
 const lookupExample = `  headcount lookup u1 u2
   headcount lookup --file leavers.csv
@@ -82,6 +84,7 @@ func lookUp(ctx context.Context, r *reading, ids eachID) error {
 	if r.asJSON {
 		out = &userJSON{to: r.OutOrStdout()}
 	}
+	printed := 0
 	err := pipeline.Pipeline[[]string, []client.User]{
 		Width: lookupRequests,
 		Produce: func(_ context.Context, emit func([]string) error) error {
@@ -109,11 +112,15 @@ func lookUp(ctx context.Context, r *reading, ids eachID) error {
 					r.PrintErrf("%s: the user %q is in no segment\n", r.CommandPath(), user.ID)
 				}
 			}
+			printed += len(users)
 			return out.print(users)
 		},
 	}.Run(ctx)
-	if err != nil {
-		return err
+	switch {
+	case err == nil:
+		return out.end()
+	case printed > 0:
+		return fmt.Errorf("%w; the output has only the first %d users", err, printed)
 	}
-	return out.end()
+	return err
 }

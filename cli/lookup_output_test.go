@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,5 +35,15 @@ a longer ID  a        never
 	}
 	if whole, _ := json.Marshal(map[string]any{"users": users}); document.String() != string(whole)+"\n" {
 		t.Errorf("the JSON is %s", &document)
+	}
+}
+
+func TestALookupThatFailsHalfwaySaysHowFarItGot(t *testing.T) {
+	serveWith(t, "id,segment\nann,sports\n")
+	args := slices.Concat([]string{"lookup"}, slices.Repeat([]string{"ann"}, lookupUsers), []string{"no\x00name"})
+	var out, errs strings.Builder
+	status := Main(t.Context(), args, &out, &errs)
+	if status == exitOK || strings.Count(out.String(), "sports") != lookupUsers || !strings.Contains(errs.String(), "only the first 1000 users") {
+		t.Errorf("status %d, %d lines, errors %q", status, strings.Count(out.String(), "\n"), &errs)
 	}
 }

@@ -121,7 +121,7 @@ func (rd *Reader) checkUndoubted() error {
 // incomplete refuses a list that a caller could accept.
 func incomplete(cause error) error {
 	refusal := &fault.Behind{Code: errcode.ListIncomplete, Reason: "nobody was listed: " + cause.Error() +
-		"; to accept that, give --allow-incomplete to the command, or allow_incomplete=true to the API"}
+		"; to accept that, give --allow-incomplete to a command that prints the list, or allow_incomplete=true to the API"}
 	if !errors.Is(cause, memberlists.ErrBehind) {
 		refusal.RetryAfter = repairTime
 	}
