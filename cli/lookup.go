@@ -75,7 +75,7 @@ func withUsers(c *cobra.Command, args []string, flags listFlags, paths []string,
 
 const (
 	lookupUsers    = 1000 // of a request
-	lookupRequests = 1    // at once. Two save a quarter of the time, but delay the writes beside them by a third.
+	lookupRequests = 1    // under way at once: more delay the writes beside them
 )
 
 // lookUp prints the users as their replies come.
