@@ -40,7 +40,7 @@ func startSiteOf(t *testing.T, nodes int, s harness.Settings) *site {
 
 func (s *site) run(args ...string) harness.Result {
 	s.t.Helper()
-	return harness.Command(s.t, append(args, "--url", s.Running()[0].Base)...)
+	return harness.Command(s.t, append(args, "--url", s.FirstRunning().Base)...)
 }
 
 func (s *site) put(segment, lifetime string, ids ...string) {
@@ -54,7 +54,7 @@ func (s *site) put(segment, lifetime string, ids ...string) {
 func (s *site) await(method, path, body string, status int, words string) {
 	s.t.Helper()
 	harness.Eventually(s.t, harness.CheckWithin, method+" "+path, func() error {
-		got, err := harness.SendWithin(s.t.Context(), time.Minute, harness.Request{Method: method, URL: s.Running()[0].Base + path, Body: []byte(body)})
+		got, err := harness.SendWithin(s.t.Context(), time.Minute, harness.Request{Method: method, URL: s.FirstRunning().Base + path, Body: []byte(body)})
 		if err == nil && (status != 0 && got.Status != status || !strings.Contains(string(got.Body), words)) {
 			err = fmt.Errorf("%v, want %d and %q", got, status, words)
 		}

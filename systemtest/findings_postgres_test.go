@@ -41,7 +41,7 @@ func wantLasting(c *harness.Cluster, codes ...finding.Code) {
 func findingsRecorder(c *harness.Cluster) (leader *harness.Node) {
 	c.T.Helper()
 	harness.Eventually(c.T, 20*time.Second, "a leader of the cluster group", func() error {
-		view, err := harness.GetCluster(c.T.Context(), c.Running()[0].Base)
+		view, err := harness.GetCluster(c.T.Context(), c.FirstRunning().Base)
 		if leader = c.ByID(view.Cluster.Leader); err == nil && !slices.Contains(c.Running(), leader) {
 			err = fmt.Errorf("%q is named", view.Cluster.Leader)
 		}

@@ -241,7 +241,7 @@ func (n *night) complete() {
 }
 
 func (s *site) shows(code finding.Code) bool {
-	found, err := harness.FindingsOf(s.Running()[0])
+	found, err := harness.FindingsOf(s.FirstRunning())
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -252,7 +252,7 @@ func (s *site) shows(code finding.Code) bool {
 func (s *site) awaitList(members follow.Set) {
 	s.t.Helper()
 	harness.Eventually(s.t, 2*time.Minute, "the list", func() error {
-		listed, err := follow.List(s.t.Context(), s.Running()[0], "vip", 10_000)
+		listed, err := follow.List(s.t.Context(), s.FirstRunning(), "vip", 10_000)
 		if err != nil {
 			return err
 		} else if err := workload.SameMap(listed, members); err != nil {

@@ -200,7 +200,7 @@ func (n *night) judge() {
 	n.t.Helper()
 	var listed follow.Set
 	harness.Eventually(n.t, time.Minute, "the list", func() (err error) {
-		listed, err = follow.List(n.t.Context(), n.Running()[0], "vip", 10_000)
+		listed, err = follow.List(n.t.Context(), n.FirstRunning(), "vip", 10_000)
 		if err != nil && strings.Contains(err.Error(), "a recovery may have left") { // the finding is up to a second behind
 			n.repairIncomplete()
 		}
@@ -241,7 +241,7 @@ func (n *night) repairIncomplete() {
 	}
 	n.await(http.MethodGet, "/segments/"+witnesses+"/users?allow_incomplete=true", "", http.StatusOK, "")
 	for _, expression := range []string{"vip", witnesses + " AND NOT vip"} {
-		if list, err := harness.GetPage(n.t.Context(), n.Running()[0], expression, "&allow_incomplete=true"); err == nil {
+		if list, err := harness.GetPage(n.t.Context(), n.FirstRunning(), expression, "&allow_incomplete=true"); err == nil {
 			n.t.Fatalf("%s is listed with %d users", expression, len(list.IDs))
 		}
 	}

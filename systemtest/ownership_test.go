@@ -31,6 +31,13 @@ func (s *site) copyDisk(to *site) {
 	s.separateFrom(to)
 	s.Start(n)
 	s.WaitReady(n)
+	s.awaitPeerAddress(n) // or its next start would meet the copy at the old address, and exit
+}
+
+// awaitPeerAddress waits until the cluster has recorded a node's present peer address.
+func (s *site) awaitPeerAddress(n *harness.Node) {
+	s.t.Helper()
+	s.await(http.MethodGet, "/cluster", "", http.StatusOK, `"peer":"`+n.Peer+`"`)
 }
 
 // giveNewPlace does to a stopped node what a reboot of its host does.

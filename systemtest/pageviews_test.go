@@ -36,7 +36,7 @@ const (
 // setStep returns when all nodes have the step, for all expiries.
 func (s *site) setStep(seconds int64) {
 	s.t.Helper()
-	harness.WaitSaying(s.t, "set", "set", "write.expiry_step", fmt.Sprint(seconds, "s"), "--url", s.Running()[0].Base)
+	harness.WaitSaying(s.t, "set", "set", "write.expiry_step", fmt.Sprint(seconds, "s"), "--url", s.FirstRunning().Base)
 	s.run("set", "write.expiry_step_applies_to", "all").Want(s.t, 0, "set")
 }
 

@@ -91,7 +91,7 @@ func TestBackupAndRestore(t *testing.T) {
 func takeDatabaseOver(c *harness.Cluster) {
 	c.T.Helper()
 	c.AwaitFinding(finding.PostgresTaken, "")
-	harness.Command(c.T, "dismiss", string(finding.PostgresTaken), "--url", c.Running()[0].Base).Want(c.T, 0, "dismissed")
+	harness.Command(c.T, "dismiss", string(finding.PostgresTaken), "--url", c.FirstRunning().Base).Want(c.T, 0, "dismissed")
 	c.AwaitNoFinding(finding.PostgresTaken)
 }
 
@@ -99,7 +99,7 @@ func takeDatabaseOver(c *harness.Cluster) {
 func goOnWithoutResync(c *harness.Cluster) {
 	c.T.Helper()
 	takeDatabaseOver(c)
-	harness.Command(c.T, "dismiss", string(finding.ResyncNeeded), "--url", c.Running()[0].Base).Want(c.T, 0, "dismissed")
+	harness.Command(c.T, "dismiss", string(finding.ResyncNeeded), "--url", c.FirstRunning().Base).Want(c.T, 0, "dismissed")
 	c.AwaitNoFinding(finding.ResyncNeeded)
 }
 

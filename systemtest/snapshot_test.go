@@ -34,7 +34,7 @@ func TestSnapshotRestore(t *testing.T) {
 	c.Kill(away)
 	// What was on its way to it then has been applied by the others after that much more.
 	load.Reach(load.Percent(15))
-	reached := indexes(t, c.Running()[0])
+	reached := indexes(t, c.FirstRunning())
 	harness.Eventually(t, 2*time.Minute, "every log starting after the node that is away", func() error {
 		for _, n := range c.Running() {
 			for shard, index := range reached {

@@ -367,7 +367,7 @@ func (s *site) rowsOf(segment string) map[string]int64 {
 func (s *site) awaitCopied() {
 	s.t.Helper()
 	harness.Eventually(s.t, time.Minute, "the copy", func() error {
-		return harness.WantReply(http.MethodGet, s.Running()[0].Base+"/copy", "", http.StatusOK, `"stage":"copied"`)
+		return harness.WantReply(http.MethodGet, s.FirstRunning().Base+"/copy", "", http.StatusOK, `"stage":"copied"`)
 	})
 }
 
@@ -375,7 +375,7 @@ func (s *site) awaitCopied() {
 func (s *site) awaitNoDraft() {
 	s.t.Helper()
 	harness.Eventually(s.t, time.Minute, "the end of all drafts", func() error {
-		counts, err := harness.GetCounts(s.t.Context(), s.Running()[0].Base)
+		counts, err := harness.GetCounts(s.t.Context(), s.FirstRunning().Base)
 		if slices.ContainsFunc(counts, func(c harness.SegmentCount) bool { return draft.OfClient(c.Title) }) {
 			return fmt.Errorf("memory has %v", counts)
 		}

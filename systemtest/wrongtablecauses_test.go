@@ -21,7 +21,7 @@ import (
 // may lack some.
 func (s *site) wantDiffering(expression string, ids ...string) {
 	s.t.Helper()
-	ctx, n := s.t.Context(), s.Running()[0]
+	ctx, n := s.t.Context(), s.FirstRunning()
 	for _, list := range []func() (harness.List, error){
 		func() (harness.List, error) { return harness.Download(ctx, n, expression, "&allow_incomplete=true") },
 		func() (harness.List, error) { return harness.GetPage(ctx, n, expression, "&allow_incomplete=true") },

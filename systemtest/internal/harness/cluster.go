@@ -219,7 +219,7 @@ func (c *Cluster) LeaderOf(shard int) *Node {
 // Shards returns how many shards the cluster has.
 func (c *Cluster) Shards() int {
 	c.T.Helper()
-	view, err := GetCluster(context.Background(), c.Running()[0].Base)
+	view, err := GetCluster(context.Background(), c.FirstRunning().Base)
 	if err != nil {
 		c.T.Fatal(err)
 	}
@@ -248,6 +248,16 @@ func (c *Cluster) Running() []*Node {
 		}
 	}
 	return running
+}
+
+// FirstRunning returns the first node that runs. If there is none, the test fails, and thus shows the nodes' logs.
+func (c *Cluster) FirstRunning() *Node {
+	c.T.Helper()
+	running := c.Running()
+	if len(running) == 0 {
+		c.T.Fatal("no node runs")
+	}
+	return running[0]
 }
 
 // StartOneNode starts a cluster of one node, and waits until it is ready.
