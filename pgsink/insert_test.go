@@ -55,3 +55,31 @@ func TestNewRowsAreInsertedAndOthersUpserted(t *testing.T) {
 		})
 	}
 }
+
+// An upsert leaves the number of its transaction in each row that it has locked.
+func TestARepeatedImportTouchesOnlyTheRowsThatDiffer(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	for name, options := range map[string]string{"prepared": "", "as for a pooler": "&default_query_exec_mode=exec"} {
+		t.Run(name, func(t *testing.T) {
+			url := pgtest.NewDatabase(t)
+			mustMigrate(t, url)
+			s, outbox, model := mustOpen(t, url+options, testOptions(t)), copytest.NewLog(1), memberships{}
+			lead(t, s, testStream, outbox)
+			write := func(rows []fsm.Record) {
+				t.Helper()
+				model.Apply(rows)
+				outbox.Append(rows...)
+				pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
+				copytest.RequireEqual(t, usersTable(t, url), model)
+			}
+			write(copytest.Listing("s", 0, 3*pieceRows, farOff))
+			differing := []fsm.Record{end("u1", "s"), put("u999", "s", farOff+1), put("u5000", "s", farOff+1), put("u7", "other", farOff)}
+			write(append(differing, copytest.Listing("s", 0, 3*pieceRows, farOff)...))
+			write(copytest.Listing("s", 0, 3*pieceRows, farOff-1))
+			if locked := pgtest.Query[int](t, url, `SELECT count(*) FROM users WHERE xmax <> 0`); locked > len(differing) {
+				t.Errorf("%d rows were locked", locked)
+			}
+		})
+	}
+}

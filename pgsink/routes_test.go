@@ -32,14 +32,14 @@ CREATE TRIGGER refuse BEFORE INSERT ON users
 const firstRenewal, lastRenewal = 44, 48
 
 // modelEntry returns the records of a round, and whether all earlier ones should be copied first. Every 50 rounds have
-// changes among few users, then writes of many, which can overlap, and then a new list and its renewals,
-// in one entry and in several.
+// changes among few users, then writes of many, which can overlap, and then a new list, its repetition and its
+// renewals, in one entry and in several.
 func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.Record, drainFirst bool) {
 	list, first := copytest.SegmentName(round/50%3), round/50*100
 	switch phase := round % 50; {
 	case phase < 28:
 		records = copytest.RandomEntry(draw, 1+draw.IntN(12))
-	case phase < 42:
+	case phase < 41:
 		drainFirst = phase == 28 && round%200 != 78 // now and then they may meet a job
 		records = copytest.RandomRows(draw, 1+draw.IntN(24))
 		for i := range records {
@@ -49,8 +49,11 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 				records[i].ID = fmt.Append(records[i].ID, "-", draw.IntN(40))
 			}
 		}
-	case phase == 42:
+	case phase == 41:
 		return copytest.Listing(list, first, first+40, farOff), true
+	case phase == 42: // the list again, of which only a removed, a renewed and a new member change a row
+		changes := []fsm.Record{end(fmt.Sprint("u", first+draw.IntN(40)), list), put(fmt.Sprint("u", first+draw.IntN(40)), list, farOff+1)}
+		return append(changes, copytest.Listing(list, first, first+41, farOff)...), true
 	case phase == 43:
 		removal := end(fmt.Sprint("u", first+draw.IntN(10)), list)
 		return append([]fsm.Record{removal}, copytest.Listing(list, first, first+42, farOff+1)...), true
