@@ -54,18 +54,7 @@ func (x *exchange) replyPoints(title []byte, points []node.Point, err error) {
 		x.failure(err, problem.Internal)
 		return
 	}
-	type point struct {
-		At         int64 `json:"at"`
-		UsersCount int64 `json:"usersCount"`
-		CountedAt  int64 `json:"countedAt,omitzero"`
-	}
-	tagged := make([]point, len(points))
-	for i, p := range points {
-		tagged[i] = point(p)
-	}
-	x.reply(200, encode.JSON(struct {
-		Title  encode.String `json:"title"`
-		Points []point       `json:"points"`
-	}{encode.String(title), tagged}))
+	x.scratch = encode.Points(x.scratch[:0], title, points)
+	x.replyScratch(200)
 	x.warn(x.warningOf(string(title)))
 }

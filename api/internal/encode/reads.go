@@ -22,6 +22,19 @@ func Segment(dst []byte, s node.SegmentCount) []byte {
 	return append(Number(dst, `,"usersCount":`, s.UsersCount), '}')
 }
 
+// Points appends a segment's counts over time.
+func Points(dst, title []byte, points []node.Point) []byte {
+	dst = Text(append(dst, `{"title":`...), string(title))
+	dst = array(append(dst, `,"points":`...), points, func(dst []byte, p node.Point) []byte {
+		dst = Number(Number(dst, `{"at":`, p.At), `,"usersCount":`, p.UsersCount)
+		if p.CountedAt != 0 {
+			dst = Number(dst, `,"countedAt":`, p.CountedAt)
+		}
+		return append(dst, '}')
+	})
+	return append(dst, '}')
+}
+
 // Audience appends the count of an audience, and its ranking unless that is nil.
 func Audience(dst []byte, counted node.Audience, ranking Segments) []byte {
 	dst = Number(dst, `{"usersCount":`, counted.UsersCount)
