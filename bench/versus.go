@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"regexp"
 	"runtime"
 	"time"
 
@@ -31,6 +32,7 @@ func (c *versusCommand) define(flags *flag.FlagSet) {
 	flags.Uint64Var(&c.Seed, "seed", 0, "draws the same IDs again; 0: new ones")
 	flags.DurationVar(&c.Duration, "duration", 3*time.Second, "`time` of a turn of reads")
 	flags.StringVar(&c.only, "only", "", "the one `part` to measure: commands or reads")
+	flags.TextVar(&c.Names, "commands", regexp.MustCompile(""), "run only the commands whose names match this `regexp`; most need the first two, which fill the table")
 	flags.StringVar(&c.Against, "against", "", "another headcount `program`: compares only the latency of writes beside each command")
 	flags.Float64Var(&c.Rate, "rate", 2000, "single `writes` per second, with --against")
 }

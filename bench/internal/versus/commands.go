@@ -63,9 +63,12 @@ func Beside(ctx context.Context, o Options) (*Table, error) {
 	})
 }
 
-// runnable returns the jobs, without the console's if there is no browser.
+// runnable returns the chosen jobs, without the console's if there is no browser.
 func runnable(o Options) []job {
 	return slices.DeleteFunc(jobs(), func(j job) bool {
+		if !o.Names.MatchString(j.name) {
+			return true
+		}
 		lacks := j.name == consoleJob && BrowserMissing() != ""
 		if lacks {
 			fmt.Fprintf(o.Progress, "%s is left out: install %s\n", j.name, BrowserMissing())

@@ -17,6 +17,7 @@ package versus
 import (
 	"fmt"
 	"io"
+	"regexp"
 	"slices"
 	"time"
 
@@ -30,6 +31,7 @@ type Options struct {
 	Members  int // of the large list, and the memberships of the reads
 	Runs     int
 	Seed     uint64
+	Names    regexp.Regexp // of the commands that are run
 	Duration time.Duration // of a turn of reads
 
 	Rate    float64 // of the writes beside the commands; 0: none
