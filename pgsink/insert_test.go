@@ -56,6 +56,11 @@ func TestNewRowsAreInsertedAndOthersUpserted(t *testing.T) {
 	}
 }
 
+// prolonging makes each put five seconds longer.
+const prolonging = `
+CREATE FUNCTION prolong() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN NEW.expired_segment := NEW.expired_segment + '5s'; RETURN NEW; END $$;
+CREATE TRIGGER prolong BEFORE INSERT ON users FOR EACH ROW EXECUTE FUNCTION prolong()`
+
 // An upsert leaves the number of its transaction in each row that it has locked.
 func TestARepeatedImportTouchesOnlyTheRowsThatDiffer(t *testing.T) {
 	testenv.Slow(t)
@@ -80,6 +85,14 @@ func TestARepeatedImportTouchesOnlyTheRowsThatDiffer(t *testing.T) {
 			if locked := pgtest.Query[int](t, url, `SELECT count(*) FROM users WHERE xmax <> 0`); locked > len(differing) {
 				t.Errorf("%d rows were locked", locked)
 			}
+
+			pgtest.Exec(t, url, prolonging)
+			for k := range model {
+				if k.Segment == "s" {
+					model[k] = farOff + 5
+				}
+			}
+			write(copytest.Listing("s", 0, 3*pieceRows, farOff))
 		})
 	}
 }

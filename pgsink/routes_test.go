@@ -8,6 +8,7 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/testenv/copytest"
+	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/writer"
 )
 
@@ -20,13 +21,29 @@ func modelOptions(t *testing.T, rowsMax int) Options {
 	return o
 }
 
-// modelFaults fail one commit in fifty, and refuse one row in two hundred unless it is written by itself.
-const modelFaults = `
+// The faults of a model fail one commit in fifty, and refuse one row in two hundred unless it is written by itself.
+const (
+	failingCommits = `
 CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'planned' USING ERRCODE = TG_ARGV[0]; END $$;
 CREATE CONSTRAINT TRIGGER fail AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED
-    FOR EACH ROW WHEN (random() < 0.02) EXECUTE FUNCTION fail('53100');
-CREATE TRIGGER refuse BEFORE INSERT ON users
-    FOR EACH ROW WHEN (random() < 0.005 AND current_query() NOT LIKE '%one_by_one%') EXECUTE FUNCTION fail('23514')`
+    FOR EACH ROW WHEN (random() < 0.02) EXECUTE FUNCTION fail('53100')`
+	isRefused       = `random() < 0.005 AND current_query() NOT LIKE '%one_by_one%'`
+	refusingTrigger = `CREATE TRIGGER refuse BEFORE INSERT ON users FOR EACH ROW WHEN (` + isRefused + `) EXECUTE FUNCTION fail('23514')`
+	refusingCheck   = `ALTER TABLE users ADD CONSTRAINT refuse CHECK (NOT (` + isRefused + `))`
+	noFaults        = `DROP FUNCTION fail CASCADE; ALTER TABLE users DROP CONSTRAINT IF EXISTS refuse`
+)
+
+// addModelFaults returns the routes that the faults of a seed rule out.
+func addModelFaults(t *testing.T, url string, seed uint64) []writer.Route {
+	t.Helper()
+	pgtest.Exec(t, url, failingCommits)
+	if seed == 2 || seed == 3 {
+		pgtest.Exec(t, url, refusingCheck)
+		return nil
+	}
+	pgtest.Exec(t, url, refusingTrigger)
+	return []writer.Route{writer.Skipped}
+}
 
 // Of every 50 rounds, those from firstRenewal to lastRenewal each renew a part of one list.
 const firstRenewal, lastRenewal = 44, 48

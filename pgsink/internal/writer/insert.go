@@ -9,7 +9,7 @@ import (
 
 // tryInsert writes puts that are all new, as the puts of a first import are. An upsert searches the index twice and confirms
 // each row in the WAL, which a plain INSERT spares. But that fails as a whole if one row exists: tryInsert then goes back to the
-// savepoint attempt, returns all puts, and is not to be called for a while.
+// savepoint attempt, which the caller has set, returns all puts, and is not to be called for a while.
 func (t *transaction) tryInsert(ctx context.Context, puts batch.Rows) (left batch.Rows, _ error) {
 	for piece := range puts.Pieces(t.w.pieceRows()) {
 		t.pending.Queue(t.w.puts().insert, piece.IDs, piece.Segments, piece.Expiries)

@@ -23,8 +23,12 @@ FROM (SELECT ordinal, expiry, ` + sqlStoredExpiry + ` AS stored
     FROM unnest($1::text[], $2::text[], $3::bigint[]) WITH ORDINALITY AS k (id, segment, expiry, ordinal) OFFSET 0) AS found`
 )
 
-// addManyPuts writes the puts that need no upsert, and returns the others.
+// addManyPuts inserts the puts if all are new, or drops those that would change nothing. It returns the puts that need an upsert.
 func (t *transaction) addManyPuts(ctx context.Context, puts batch.Rows) (left batch.Rows, _ error) {
+	mayInsert, mayDrop := t.w.inserts.Allows(), !puts.Exact
+	if !mayInsert && !mayDrop {
+		return puts, nil
+	}
 	t.pending.Queue(`SAVEPOINT attempt`)
 	if err := t.send(ctx); err != nil { // by itself, because preparing the next statement takes a lock
 		return puts, err
@@ -32,11 +36,11 @@ func (t *transaction) addManyPuts(ctx context.Context, puts batch.Rows) (left ba
 	t.pending.Queue(sqlByKey)
 	sample := t.w.sampleOf(puts)
 	found, err := t.compare(ctx, sample)
-	if err == nil && !puts.Exact && len(found.needless) > sample.Len()/2 {
+	if err == nil && mayDrop && len(found.needless) > sample.Len()/2 {
 		puts, err = t.withoutNeedless(ctx, puts)
 	}
 	t.pending.Queue(`ROLLBACK TO SAVEPOINT attempt`) // drops the lock of the reads, which [sqlTriggersUseTables] would take for a trigger's
-	if err != nil || found.anyExists || !t.w.inserts.Allows() {
+	if err != nil || found.anyExists || !mayInsert {
 		return puts, err
 	}
 	return t.tryInsert(ctx, puts)
@@ -68,7 +72,13 @@ func (t *transaction) compare(ctx context.Context, puts batch.Rows) (c compariso
 }
 
 // withoutNeedless leaves out the puts whose rows last as long already. An upsert would lock each of those rows, and so write its page.
+// If the operator has a trigger, it leaves out none, because the trigger may change a put, or a row that was read.
 func (t *transaction) withoutNeedless(ctx context.Context, puts batch.Rows) (batch.Rows, error) {
+	var hasTriggers bool
+	t.pending.Queue(`SELECT ` + sqlHasTriggers).QueryRow(func(row pgx.Row) error { return row.Scan(&hasTriggers) })
+	if err := t.send(ctx); err != nil || hasTriggers {
+		return puts, err
+	}
 	needless, before := make([]bool, puts.Len()), 0
 	for piece := range puts.Pieces(t.w.pieceRows()) {
 		found, err := t.compare(ctx, piece)
