@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"runtime"
+	"slices"
 	"time"
 
 	"headcount/bench/internal/drive"
@@ -44,6 +45,8 @@ func (c *versusCommand) validate() error {
 		return fmt.Errorf("--only is %q: give commands or reads", c.only)
 	case c.only != "" && c.Against != "":
 		return errors.New("give --only or --against, not both")
+	case !slices.ContainsFunc(versus.CommandNames(), c.Names.MatchString):
+		return fmt.Errorf("--commands matches none of %q", versus.CommandNames())
 	case c.only != "reads" && peers.PostgresMissing() != "":
 		return fmt.Errorf("install %s", peers.PostgresMissing())
 	case c.measuresReads() && peers.RedisMissing() != "":

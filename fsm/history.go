@@ -89,7 +89,7 @@ func (m *Machine) SegmentHistory(title []byte, from, to int64) []HistoryCount {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	late := m.mu.state.lateTicks()
-	counts := make([]HistoryCount, 0, len(m.mu.state.history))
+	var counts []HistoryCount
 	for _, p := range m.mu.state.history {
 		if p.At < from || p.At > to {
 			continue

@@ -125,6 +125,14 @@ func jobs() []job {
 	}
 }
 
+// CommandNames returns the names of the rows of [Commands].
+func CommandNames() (names []string) {
+	for _, j := range jobs() {
+		names = append(names, j.name)
+	}
+	return names
+}
+
 // writes reports whether the command changes memberships.
 func (j job) writes() bool {
 	return len(j.args) > 0 && slices.Contains([]string{"import", "saved", "erase", "empty", "resync"}, j.args[0])
