@@ -124,12 +124,8 @@ func warnOfUnwatched(c *cobra.Command, headcount *client.Client, titles []string
 
 // printChanges ends after the latest event, or after limit events unless that is 0.
 func printChanges(ctx context.Context, headcount *client.Client, q client.ChangesQuery, limit int, out io.Writer, path string) error {
-	pageEvents := pageEventsMax
-	if path == "" {
-		pageEvents *= 10 // no page will be repeated
-	}
 	for left := cmp.Or(limit, math.MaxInt); ; {
-		q.Limit = min(left, pageEvents)
+		q.Limit = min(left, pageEventsMax)
 		page, err := headcount.Changes(ctx, q)
 		if err == nil {
 			err = deliverChanges(page, out, path)
