@@ -47,12 +47,12 @@ func (s *site) startBrowser(ctx context.Context) error {
 	return err
 }
 
-// loadConsole waits until the list of segments shows the largest.
+// loadConsole waits until the list of segments shows the largest, which is vip unless that was synced to now and emptied.
 func (s *site) loadConsole(ctx context.Context) error {
 	if err := chromedp.Do(s.browser.tab, chromedp.Navigate(s.cluster.URLs()[0]+"/console")); err != nil {
 		return err
 	}
 	return s.await(ctx, func() (bool, error) {
-		return chromedp.Run(s.browser.tab, chromedp.Evaluate[bool](`[...document.querySelectorAll("tbody a")].some(a => a.textContent === "now")`))
+		return chromedp.Run(s.browser.tab, chromedp.Evaluate[bool](`[...document.querySelectorAll("tbody a")].some(a => ["now", "vip"].includes(a.textContent))`))
 	})
 }
