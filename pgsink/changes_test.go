@@ -37,7 +37,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 		forbidLargeLists(t, w.URL)
 	}
 	mayBeErased := func(id string) bool { return !overtakes || strings.HasPrefix(id, "user-1") }
-	optional := append(addModelFaults(t, w.URL, seed), writer.RenewedInSlices) // half a list is seldom enough for that
+	pgtest.Exec(t, w.URL, modelFaults)
 	url := w.URL + []string{"&default_query_exec_mode=exec", ""}[seed%2]
 	s := w.open(url, modelOptions(t, 40))
 	nodes := []*Sink{s, w.open(url, modelOptions(t, 3))} // with flushes that overlap, and with jobs
@@ -63,7 +63,7 @@ func runFeedModel(t *testing.T, seed uint64) {
 		}
 		return p.More
 	}
-	for round := 0; modelGoesOn(t, round, 200, overtakes, nodes, optional...); round++ {
+	for round := 0; modelGoesOn(t, round, 200, overtakes, nodes, writer.RenewedInSlices); round++ { // half a list is seldom enough for that
 		if round%25 == 0 {
 			elect()
 		}

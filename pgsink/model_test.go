@@ -39,15 +39,15 @@ func runModel(t *testing.T, seed uint64, url, sinkURL string) {
 	if !overtakes {
 		forbidLargeLists(t, url)
 	}
-	ruledOut := addModelFaults(t, url, seed)
-	defer pgtest.Exec(t, url, noFaults)
+	pgtest.Exec(t, url, modelFaults)
+	defer pgtest.Exec(t, url, `DROP FUNCTION fail CASCADE`)
 	// A whole segment takes one transaction, and several.
 	nodes := []*Sink{mustOpen(t, sinkURL, modelOptions(t, 40)), mustOpen(t, sinkURL, modelOptions(t, 3))}
 
 	draw := rand.New(rand.NewPCG(seed, 7))
 	stopLeaders := compete(t, nodes, outbox, seed, 0)
 	defer func() { stopLeaders() }()
-	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), overtakes, nodes, ruledOut...); round++ {
+	for round := 0; modelGoesOn(t, round, testenv.Rounds(t, 200, 100), overtakes, nodes); round++ {
 		rows, drainFirst := modelEntry(draw, round, func() int64 { return []int64{copytest.Epoch, farOff}[draw.IntN(2)] + draw.Int64N(1000) })
 		if drainFirst {
 			outbox.Drain(t)

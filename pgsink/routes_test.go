@@ -8,7 +8,6 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/testenv/copytest"
-	"headcount/internal/testenv/pgtest"
 	"headcount/pgsink/internal/writer"
 )
 
@@ -21,42 +20,26 @@ func modelOptions(t *testing.T, rowsMax int) Options {
 	return o
 }
 
-// The faults of a model fail one commit in fifty, and refuse one row in two hundred unless it is written by itself.
-const (
-	failingCommits = `
+// modelFaults fail one commit in fifty, and refuse one row in two hundred unless it is written by itself.
+const modelFaults = `
 CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'planned' USING ERRCODE = TG_ARGV[0]; END $$;
 CREATE CONSTRAINT TRIGGER fail AFTER UPDATE ON headcount_cursor INITIALLY DEFERRED
-    FOR EACH ROW WHEN (random() < 0.02) EXECUTE FUNCTION fail('53100')`
-	isRefused       = `random() < 0.005 AND current_query() NOT LIKE '%one_by_one%'`
-	refusingTrigger = `CREATE TRIGGER refuse BEFORE INSERT ON users FOR EACH ROW WHEN (` + isRefused + `) EXECUTE FUNCTION fail('23514')`
-	refusingCheck   = `ALTER TABLE users ADD CONSTRAINT refuse CHECK (NOT (` + isRefused + `))`
-	noFaults        = `DROP FUNCTION fail CASCADE; ALTER TABLE users DROP CONSTRAINT IF EXISTS refuse`
-)
-
-// addModelFaults returns the routes that the faults of a seed rule out.
-func addModelFaults(t *testing.T, url string, seed uint64) []writer.Route {
-	t.Helper()
-	pgtest.Exec(t, url, failingCommits)
-	if seed == 2 || seed == 3 {
-		pgtest.Exec(t, url, refusingCheck)
-		return nil
-	}
-	pgtest.Exec(t, url, refusingTrigger)
-	return []writer.Route{writer.Skipped}
-}
+    FOR EACH ROW WHEN (random() < 0.02) EXECUTE FUNCTION fail('53100');
+CREATE TRIGGER refuse BEFORE INSERT ON users
+    FOR EACH ROW WHEN (random() < 0.005 AND current_query() NOT LIKE '%one_by_one%') EXECUTE FUNCTION fail('23514')`
 
 // Of every 50 rounds, those from firstRenewal to lastRenewal each renew a part of one list.
 const firstRenewal, lastRenewal = 44, 48
 
 // modelEntry returns the records of a round, and whether all earlier ones should be copied first. Every 50 rounds have
-// changes among few users, then writes of many, which can overlap, and then a new list, its repetition and its
-// renewals, in one entry and in several.
+// changes among few users, then writes of many, which can overlap, and then a new list and its renewals,
+// in one entry and in several.
 func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.Record, drainFirst bool) {
 	list, first := copytest.SegmentName(round/50%3), round/50*100
 	switch phase := round % 50; {
 	case phase < 28:
 		records = copytest.RandomEntry(draw, 1+draw.IntN(12))
-	case phase < 41:
+	case phase < 42:
 		drainFirst = phase == 28 && round%200 != 78 // now and then they may meet a job
 		records = copytest.RandomRows(draw, 1+draw.IntN(24))
 		for i := range records {
@@ -66,11 +49,8 @@ func modelEntry(draw *rand.Rand, round int, expiry func() int64) (records []fsm.
 				records[i].ID = fmt.Append(records[i].ID, "-", draw.IntN(40))
 			}
 		}
-	case phase == 41:
+	case phase == 42:
 		return copytest.Listing(list, first, first+40, farOff), true
-	case phase == 42: // the list again, of which only a removed, a renewed and a new member change a row
-		changes := []fsm.Record{end(fmt.Sprint("u", first+draw.IntN(40)), list), put(fmt.Sprint("u", first+draw.IntN(40)), list, farOff+1)}
-		return append(changes, copytest.Listing(list, first, first+41, farOff)...), true
 	case phase == 43:
 		removal := end(fmt.Sprint("u", first+draw.IntN(10)), list)
 		return append([]fsm.Record{removal}, copytest.Listing(list, first, first+42, farOff+1)...), true

@@ -92,7 +92,7 @@ var (
 	PostgresFenced                    = counter("headcount_postgres_fenced_total", "Flushes that another leader was faster with, normal around a change of leader.")
 	PostgresQuarantinedRows           = counter("headcount_postgres_quarantined_rows_total", "Rows that PostgreSQL refused.")
 	PostgresRetentionRowsDeleted      = counter("headcount_postgres_retention_rows_deleted_total", "Expired rows that were deleted.")
-	PostgresRoutes                    = counter("headcount_postgres_routes_total", "Times that the copy took another way than a plain flush, by route: insert, skip, renew, overlap, bisect, chunk, expand or sweep.", "route")
+	PostgresRoutes                    = counter("headcount_postgres_routes_total", "Times that the copy took another way than a plain flush, by route: insert, renew, overlap, bisect, chunk, expand or sweep.", "route")
 	PostgresRefills                   = counter("headcount_postgres_refills_total", "Times that the copy was repaired after PostgreSQL was set back.")
 	PostgresGaps                      = counter("headcount_postgres_gaps_total", "Times that PostgreSQL lacked writes which the outbox no longer had.")
 	PostgresClusterSetBack            = counter("headcount_postgres_cluster_set_back_total", "Times that the cluster lacked writes which PostgreSQL had.")

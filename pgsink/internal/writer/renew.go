@@ -30,6 +30,8 @@ WHERE u.id = excluded.id AND (u.id, u.segment) >= (excluded.id, excluded.segment
     AND count(*) > cardinality($1::text[]) / 32 * count(DISTINCT (u.ctid::text::point)[0]) FROM users AS u, ` + sqlRenewals
 )
 
+func (w *Writer) sampleRows() int { return w.node.PieceRows / 8 }
+
 // renewsPages reports whether a sample of the puts renews rows that lie side by side, as when a list is imported again. A
 // job's flushes are left alone: its worker has its own stripes, and no job may touch a user whose erasure has overtaken it.
 func (w *Writer) renewsPages(ctx context.Context, flushes []*Flush) (yes bool) {

@@ -122,10 +122,10 @@ func (t *transaction) undo(ctx context.Context) error {
 }
 
 // addRows writes to the table users. The last piece may stay pending.
-func (t *transaction) addRows(ctx context.Context, e batch.Effect) (err error) {
+func (t *transaction) addRows(ctx context.Context, e batch.Effect) error {
 	for _, r := range e.InOrder() {
-		if r.Op == fsm.OpPut && r.Len() >= t.w.node.PieceRows {
-			if r, err = t.addManyPuts(ctx, r); err != nil {
+		if r.Op == fsm.OpPut { // they come last
+			if done, err := t.tryInsert(ctx, r); done || err != nil {
 				return err
 			}
 		}

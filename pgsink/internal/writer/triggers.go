@@ -13,10 +13,6 @@ import (
 
 var errTriggersUseTables = errors.New("a trigger reads or writes a table")
 
-// sqlHasTriggers is the condition that users has a trigger of the operator.
-const sqlHasTriggers = `EXISTS (SELECT FROM pg_trigger WHERE coalesce(pg_partition_root(tgrelid), tgrelid) = 'users'::regclass
-  AND NOT tgisinternal AND tgenabled <> 'D' AND tgname <> 'zz_expires_by')`
-
 // sqlTriggersUseTables judges by the locks of the transaction. Some of our own statements read users too, so a read counts only
 // if that table has a trigger of the operator.
 const sqlTriggersUseTables = `SELECT EXISTS (SELECT FROM pg_locks AS l JOIN pg_class AS c ON c.oid = l.relation
@@ -24,7 +20,8 @@ WHERE l.pid = pg_backend_pid() AND c.relkind IN ('r', 'f', 'm') AND c.relname NO
   AND c.relnamespace <> 'pg_catalog'::regnamespace
   AND CASE l.mode
     WHEN 'RowExclusiveLock' THEN coalesce(pg_partition_root(c.oid), c.oid) NOT IN ('users'::regclass, 'quarantine'::regclass)
-    ELSE ` + sqlHasTriggers + `
+    ELSE EXISTS (SELECT FROM pg_trigger WHERE coalesce(pg_partition_root(tgrelid), tgrelid) = 'users'::regclass
+      AND NOT tgisinternal AND tgenabled <> 'D' AND tgname <> 'zz_expires_by')
   END)`
 
 // queueTriggerCheck notes whether the rows so far have made a trigger use a table, if that matters to a flush.
