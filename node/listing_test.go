@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -123,9 +124,10 @@ func (l *listingRun) page(q listing.Query, expiringBy int64) listing.Page {
 		}
 		page.Rows = append(page.Rows, row)
 	}
+	word := regexp.MustCompile(`[^\pL\pM\pN]` + regexp.QuoteMeta(search) + `($|[^\pL\pM\pN])`)
 	rank := func(r listing.Row) int64 {
 		lower := strings.ToLower(r.Title)
-		group := slices.Index([]bool{r.Title == q.Search, lower == search, strings.HasPrefix(lower, search), true}, true)
+		group := slices.Index([]bool{r.Title == q.Search, lower == search, strings.HasPrefix(lower, search), word.MatchString(lower), true}, true)
 		return map[listing.Key]int64{"users": r.UsersCount, "change": r.Change, "expiring": r.Expiring, "match": int64(group)<<32 - r.UsersCount}[q.Order.Key]
 	}
 	slices.SortStableFunc(page.Rows, func(a, b listing.Row) int {

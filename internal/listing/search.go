@@ -13,6 +13,7 @@ const (
 	same Closeness = iota
 	sameButForCase
 	begins
+	hasWord // the text stands in the title without a letter or digit on either side
 	contains
 	// NoMatch is the closeness of a title that lacks the text.
 	NoMatch
@@ -39,6 +40,8 @@ func (s *Search) Match(title string) Closeness {
 	switch at := bytes.Index(s.title, s.folded); {
 	case at < 0:
 		return NoMatch
+	case at > 0 && s.isWordFrom(at):
+		return hasWord
 	case at > 0:
 		return contains
 	case len(s.title) > len(s.folded):
@@ -47,6 +50,24 @@ func (s *Search) Match(title string) Closeness {
 		return sameButForCase
 	}
 }
+
+// isWordFrom reports whether the text is a whole word of the folded title, at its first occurrence or a later one.
+func (s *Search) isWordFrom(at int) bool {
+	for {
+		before, _ := utf8.DecodeLastRune(s.title[:at])
+		after, _ := utf8.DecodeRune(s.title[at+len(s.folded):])
+		if !isInWord(before) && !isInWord(after) {
+			return true
+		}
+		next := bytes.Index(s.title[at+1:], s.folded)
+		if next < 0 {
+			return false
+		}
+		at += 1 + next
+	}
+}
+
+func isInWord(r rune) bool { return unicode.IsLetter(r) || unicode.IsNumber(r) || unicode.IsMark(r) }
 
 // appendFolded appends text in lower case. It goes by way of upper case, which letters such as σ and ς have in common.
 func appendFolded(dst []byte, text string) []byte {
