@@ -121,7 +121,7 @@ func TestAPrefixHidesOtherSegments(t *testing.T) {
 		}
 	}
 	exists, missing := shared.do(t, "GET", "/audience/count?q=news", "", token), shared.do(t, "GET", "/audience/count?q=none", "", token)
-	if exists.problem(t, 403); exists.body != missing.body {
+	if exists.problem(t, 403); strings.Replace(exists.body, "news", "none", 1) != missing.body {
 		t.Errorf("the refusals differ: %v and %v", exists, missing)
 	}
 }

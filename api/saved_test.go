@@ -121,7 +121,7 @@ func TestSavingWithPreconditions(t *testing.T) {
 func TestWhatIsNotSaved(t *testing.T) {
 	s := serve(t, newTown(), Options{})
 	for request, words := range map[string]string{
-		`a {}`: "q is missing", `a {"q":""}`: "q:", `a {"q":"x NOT y"}`: `"position":3`, `a {"q":"x","name":"a"}`: "unknown key",
+		`a {}`: "q is missing", `a {"q":""}`: "the expression is empty", `a {"q":"x NOT y"}`: `"position":3`, `a {"q":"x","name":"a"}`: "unknown key",
 		`.. {"q":"x"}`: "must not be", `%00 {"q":"x"}`: "control", `a {"q":"x","description":"` + "\xff\"}": "UTF-8",
 		`a {"q":"x","description":"` + strings.Repeat("é", 513) + `"}`: "1024 bytes",
 	} {

@@ -23,7 +23,7 @@ func (s *Server) audience(w http.ResponseWriter, r *http.Request) {
 	}
 	e, err := audience.Parse(question.Q)
 	if err != nil {
-		problem(w, 400, "q: "+err.Error())
+		problem(w, 400, err.Error())
 		return
 	}
 	if !s.atLeast(w, r) {

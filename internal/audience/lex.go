@@ -15,7 +15,7 @@ const titleBytesMax = 128
 const (
 	reasonUTF8         = "there is invalid UTF-8: send UTF-8"
 	reasonUnterminated = "this title does not end: close it with a double quote"
-	reasonEscape       = `this title has an unknown escape: use the escapes of JSON, such as \" and \\`
+	reasonEscape       = `this title has an unknown escape: write a backslash as \\, and a double quote as \"`
 	reasonSurrogate    = "this title has half a surrogate pair: escape a character beyond U+FFFF as two halves"
 	reasonControl      = "this title holds a control character: remove it"
 	reasonTitleEmpty   = "this title is empty: use 1 to 128 bytes"
