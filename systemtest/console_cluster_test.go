@@ -108,8 +108,10 @@ func TestConsoleShowsTheRepliesOfOtherReleases(t *testing.T) {
 
 	// A lag is explained only while one is shown, and with that number.
 	b.Shows(".lag", "")
-	alter(`s.shards[0].leader = ""; s.shards[0].replicas[0].lag = 7`)
+	alter(`s.findings = []; s.shards[0].leader = ""; s.shards[0].replicas[0].lag = 7`)
 	b.Shows(".behind", " −7")
+	b.SeesTexts(".verdict.warn", "^Something below is not in order") // a shard without a leader, and no finding yet
+	b.Look("cluster-before-a-finding")
 	b.SeesTexts(".lag", "^−7 means that a copy is 7 entries behind")
 
 	alter(`delete s.nodes[0].vitals`)

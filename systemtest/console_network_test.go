@@ -95,6 +95,7 @@ type slowConsole struct {
 	node          *harness.Node
 	url, database string
 	whole, reader string // tokens
+	tokensFile    string
 }
 
 // openSlowConsole leaves the browser at the sign-in page.
@@ -103,7 +104,7 @@ func openSlowConsole(t *testing.T) slowConsole {
 	newToken := func(name, roles string) string {
 		return strings.TrimSpace(harness.Command(t, "token", "new", "--add-to", file, "--name", name, "--role", roles).Stdout)
 	}
-	c := slowConsole{whole: newToken("whole", "read,write,members"), reader: newToken("reader", "read"), database: postgres.NewDatabase(t)}
+	c := slowConsole{whole: newToken("whole", "read,write,members"), reader: newToken("reader", "read"), tokensFile: file, database: postgres.NewDatabase(t)}
 	c.node = harness.StartOneNode(t, harness.Settings{PostgresURL: c.database, More: fmt.Sprintf("security: {tokens_file: %q}\n", file)})
 	lifetimes{
 		"buyers": {"ann": 30, "bob": 30, "cy": 30}, "readers": {"di": 30},

@@ -33,7 +33,7 @@ func TestConsoleSavesAndReopens(t *testing.T) {
 	b := openConsole(t, underPrefix(n))
 	audience := url.Values{"all": {markup}, "any": {quotes, "OR"}, "none": {"optuot"}}
 	for _, name := range []string{"count", " é %2F\\ ", markup} {
-		b.Follow("#audience?" + audience.Encode())
+		b.Follow("#audience?" + audience.Encode() + "&name=" + url.QueryEscape(name)) // only the suggested name keeps its spaces
 		b.TabTo("[name=audience]", "..\r")
 		b.Sees("Not saved. A name has")
 		b.Press("[name=audience]", name+"\t<b>Spring</b>\r")

@@ -85,6 +85,35 @@ func TestConsoleSearchesByWords(t *testing.T) {
 	b.Shows("tbody a", "spring")
 }
 
+func TestConsolePutsWholeWordsFirst(t *testing.T) {
+	harness.ParallelHeavy(t)
+	n := harness.StartOneNode(t, harness.Settings{})
+	sized(map[string]int{"gender:female": 5, "gender:male": 1, "mail 123": 4, "email:12": 3, "mail:12": 2}).post(t, n)
+	askSaved(t, n, "PUT", "female", `{"q":"gender:female"}`, 201, "")
+	askSaved(t, n, "PUT", "male", `{"q":"gender:male"}`, 201, "")
+	b := openConsole(t, underPrefix(n))
+	for typed, want := range map[string][]string{
+		"gender male": {"gender:male", "gender:female"},
+		"male":        {"gender:male", "gender:female"},
+		"mail 12":     {"mail:12", "mail 123", "email:12"},
+	} {
+		b.Follow("#segments")
+		b.Sees("Download CSV")
+		b.TabTo("#search", typed)
+		b.Shows("tbody a", want...)
+		b.Follow("#audience")
+		b.TabTo("#all", typed)
+		b.Shows("#all-options:not([aria-busy]) .name", want...)
+	}
+	b.Follow("#audiences?search=male")
+	b.Shows("tbody a", "male", "female")
+	b.Press("#search", "mael")
+	b.Sees("No saved audience contains all that you typed")
+	b.Follow("#segments?search=mael")
+	b.Sees("No title contains all that you typed")
+	b.Look("no-match")
+}
+
 func TestConsoleSearchesThousandsOfSegments(t *testing.T) {
 	harness.ParallelHeavy(t)
 	n := harness.StartOneNode(t, harness.Settings{Cluster: map[string]string{"segments_max": "20000"}})

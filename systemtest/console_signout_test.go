@@ -24,6 +24,7 @@ func TestConsoleShowsNothingWithoutItsToken(t *testing.T) {
 		c.network.hold(t, func(*http.Request) bool { return true })
 		c.signOutAtOnce()
 	})
+	c.run("a lookup in the history", consoleForgetsLookups)
 	c.run("tabs that were away", consoleSignsOutAbsentTabs)
 }
 

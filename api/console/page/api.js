@@ -38,7 +38,7 @@ export const writeSeconds = 30;
 // nodeURL is what the paths of the API follow: the node's address, with a proxy's path prefix if there is one.
 export const nodeURL = location.origin + location.pathname.replace(/\/[^/]*$/, "");
 
-/** @typedef {{code?: string, detail?: string, reasons?: string[], emptySegments?: string[]}} Problem the body of an error */
+/** @typedef {{code?: string, detail?: string, reasons?: string[], emptySegments?: string[], position?: number}} Problem the body of an error */
 
 /** Failure is a request that did not succeed. Its message is a sentence for the user, without the full stop. */
 export class Failure extends Error {
@@ -56,6 +56,18 @@ export class Failure extends Error {
 
 /** @type {(error: unknown, ...statuses: number[]) => boolean} */
 export const hasStatus = (error, ...statuses) => error instanceof Failure && statuses.includes(error.status);
+
+/** Outage is a failure that is not about the request, and that may end by itself. */
+export class Outage extends Failure {}
+
+// The routes whose last request met an outage. "" stands for all of them, if nothing has answered.
+const failing = new Set();
+
+/**
+ * connection tells of what concerns the whole page, whichever request finds it out: "recovery" when an outage has ended, and
+ * "unauthorized" when the node has refused the present token, or wants one.
+ */
+export const connection = new EventTarget();
 
 /**
  * @typedef {object} Options
@@ -96,16 +108,30 @@ export async function send(path, { seconds = 6, signal, question, method = quest
     const meter = arrived && new TransformStream({ transform: (part, out) => (arrived(part.length), out.enqueue(part)) });
     body = await (meter ? new Response(reply.body?.pipeThrough(meter)) : reply).blob();
   } catch {
-    throw new Failure(reply ? "The connection was lost before the whole reply had arrived" : "Headcount does not answer", 0);
+    if (reply) throw new Failure("The connection was lost before the whole reply had arrived", 0);
+    if (!signal?.aborted) failing.add("");
+    throw new Outage("Headcount does not answer", 0);
   }
   signal?.throwIfAborted();
-  if (reply.status === 401 && sent) token.refuse(sent);
-  if (reply.ok) return { body, headers: reply.headers };
+  if (reply.ok) {
+    if ([failing.delete(""), failing.delete(route)].includes(true)) connection.dispatchEvent(new Event("recovery"));
+    return { body, headers: reply.headers };
+  }
+  if (reply.status === 401) refuse(sent);
+  const isOutage = [502, 503, 504].includes(reply.status);
+  if (isOutage) failing.add(route);
   const problem = problemIn(reply.headers.get("Content-Type") ?? "", await body.text());
   const said = problem?.detail ?? problem?.reasons?.join("; ");
   // A node explains a 503 in an operator's terms.
-  if (said && reply.status === 503) throw new Failure(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503, problem);
-  throw new Failure(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status, problem);
+  if (said && reply.status === 503) throw new Outage(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503, problem);
+  throw new (isOutage ? Outage : Failure)(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status, problem);
+}
+
+/** @param {string} sent the token of a request that got 401, or "" */
+function refuse(sent) {
+  const isPresent = sent === token.get();
+  if (sent) token.refuse(sent);
+  if (isPresent) connection.dispatchEvent(new Event("unauthorized"));
 }
 
 /**

@@ -7,7 +7,7 @@ import { figure, shareBar } from "./figures.js";
 import { gate } from "./gate.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
-import { saveForm } from "./saved-forms.js";
+import { dropError, saveForm } from "./saved-forms.js";
 
 /** @typedef {import("./expression.js").Group} Group */
 /** @typedef {{usersCount: number, emptySegments: string[], warning?: string, segments?: import("./names.js").Segment[]}} Counted */
@@ -153,6 +153,7 @@ export function audienceView(state, changed) {
       show(hint, audience.none.length ? "“In none of” only leaves users out. Add a segment to “In all of” or “In any of” as well." : "Add a segment to count the users who match.");
       show(problem);
       show(unknown);
+      dropError(saving);
       link.set(`${location.origin}${location.pathname}#audience?${stateOf(audience)}`);
       const end = audience.day ? endAhead(day.value) : undefined;
       if (end) curl.set(countCommand(q, end), `Count it at the end of ${dayName(day.value)}, from a shell`);

@@ -36,7 +36,7 @@ export function watchSections(path, title) {
   function confirm() {
     const cancel = h("button", { name: "cancel", onclick: dismiss }, "Cancel");
     outcome.replaceChildren(h("div", { class: "notice warn" },
-      h("p", {}, "Stop watching this segment, for everybody? Other systems that follow it will no longer learn who enters and leaves, and they get no notice. If you watch it again later, the record starts empty."),
+      h("p", {}, "Stop watching this segment, for everybody? Other systems that follow it will no longer learn who enters and leaves, and they get no notice. If you watch it again later, the list of who entered and left starts empty, and only the numbers for each day remain."),
       h("div", { class: "actions" }, h("button", { name: "write", onclick: () => write("DELETE") }, "Stop watching"), cancel)));
     cancel.focus();
   }
@@ -107,7 +107,7 @@ function perDay({ since, days }) {
   const date = new Intl.DateTimeFormat([], { dateStyle: "medium", timeZone: "UTC" });
   const rows = days.map((d) => [date.format(d.at * 1000), bar(d.entered), bar(d.left), signed(d.entered - d.left)]).reverse();
   return [
-    h("small", {}, `Watched since ${instant(since)}. “Left” includes users whose membership expired.`),
+    h("small", {}, `Watched since ${instant(since)}. If it was watched before, the numbers include that time too. “Left” includes users whose membership expired.`),
     rows.length ? table(name, ["Day (UTC)", "Entered", "Left", "Change"], rows) : h("p", {}, "No entries or exits are recorded."),
   ];
 }

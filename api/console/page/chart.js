@@ -5,6 +5,7 @@ import { counted, h, instant, show } from "./dom.js";
 
 const height = 260;
 const margin = 44; // on both sides, for half of a time label
+const tapWidthMax = 12; // a finger that moves less has only tapped, to read a count
 const dotsMax = 40; // a line with more points is drawn without dots
 
 const colour = (/** @type {string} */ name) => () => getComputedStyle(document.documentElement).getPropertyValue(name);
@@ -29,7 +30,32 @@ function timeLabels(_plot, ticks, _axis, _space, seconds) {
 }
 
 /**
- * newChart draws users over time, and zooms by mouse, buttons and keys.
+ * selectByTouch lets a finger select a stretch, as uPlot lets the mouse. The style sheet leaves vertical drags to the browser.
+ * @param {import("uplot")} plot
+ */
+function selectByTouch(plot) {
+  const { over } = plot;
+  let start = 0;
+  const x = (/** @type {PointerEvent} */ event) => Math.max(0, Math.min(event.clientX - over.getBoundingClientRect().left, over.clientWidth));
+
+  /** @type {(end: number, isFinal: boolean) => void} */
+  function select(end, isFinal) {
+    const width = Math.abs(end - start);
+    plot.setSelect({ left: Math.min(start, end), width: width < tapWidthMax ? 0 : width, top: 0, height: over.clientHeight }, isFinal);
+  }
+
+  /** @type {(handle: (x: number) => void) => (event: PointerEvent) => void} */
+  const onTouch = (handle) => (event) => {
+    if (event.pointerType === "touch" && event.isPrimary) handle(x(event));
+  };
+  over.onpointerdown = onTouch((x) => (start = x));
+  over.onpointermove = onTouch((x) => select(x, false));
+  over.onpointerup = onTouch((x) => select(x, true));
+  over.onpointercancel = onTouch(() => select(start, false));
+}
+
+/**
+ * newChart draws users over time, and zooms by mouse, finger, buttons and keys.
  * @param {string} name
  * @param {boolean} forecast a forecast is dashed and stands on zero, while a history fills the height with its changes
  */
@@ -92,6 +118,8 @@ export function newChart(name, forecast) {
       }],
     },
   }, [[], []], canvas);
+
+  selectByTouch(plot);
 
   // uPlot labels round times, of which fewer than two may be in view. Then both ends are labelled.
   const roundTimes = /** @type {(...args: unknown[]) => number[]} */ (plot.axes[0].splits);

@@ -8,13 +8,16 @@ const colours = { critical: "bad", warning: "warn" };
 export const colourOf = (/** @type {Cluster.Finding} */ f) => colours[f.severity] ?? "info";
 
 /**
- * verdict is the line above the findings. Only a fresh reply with an empty list is good news.
+ * verdict is the line above the findings. Only a fresh reply with an empty list is good news, and only if the rest of the page agrees:
+ * a fault must last a few seconds to become a finding.
  * @param {Cluster.Status | undefined} fresh
+ * @param {boolean} [showsFault] whether anything below is red or amber
  */
-export function verdict(fresh) {
+export function verdict(fresh, showsFault) {
   /** @type {(colour: string, text: string) => HTMLElement} */
   const line = (colour, text) => h("p", { class: `verdict ${colour}` }, text);
   if (!fresh) return line("warn", "The state of the cluster is not known.");
+  if (!fresh.findings.length && showsFault) return line("warn", "Something below is not in order. If it lasts, a finding will say what to do.");
   if (!fresh.findings.length) return line("good", "Nothing needs attention.");
   return line(colourOf(fresh.findings[0]), counted(problems(fresh.findings).length, "finding")); // the worst is first
 }
@@ -32,7 +35,7 @@ const capital = (/** @type {string} */ text) => text.charAt(0).toUpperCase() + t
 function item(f, consequences) {
   const shards = f.shards?.length ? `shard${f.shards.length > 1 ? "s" : ""} ${ranges(f.shards)}` : "";
   const concerns = [f.node ? `node ${f.node}` : "", shards].filter(Boolean).join(", ") || "cluster";
-  return h("li", { class: colourOf(f) },
+  return h("li", { class: colourOf(f), "data-key": `${f.code} ${f.node ?? ""}` },
     h("strong", { class: "severity" }, capital(f.severity)),
     h("div", {},
       h("p", {}, h("strong", {}, capital(concerns), ": "), f.message, "."),

@@ -7,6 +7,7 @@ import { membershipsOf, shardGrid } from "./cluster-shards.js";
 import { remember } from "./cluster-trends.js";
 import { h, instant, show } from "./dom.js";
 import { percent } from "./figures.js";
+import { noteStatus } from "./health.js";
 
 // A reply is out of date after this long, also while a request hangs or the tab is hidden.
 const freshMs = 6000;
@@ -22,16 +23,18 @@ export function clusterView() {
     details.classList.add("outdated");
   }
 
-  async function refresh() {
+  /** @param {AbortSignal} signal */
+  async function refresh(signal) {
     /** @type {Cluster.Status} */
-    const status = await get("cluster");
+    const status = await get("cluster", { signal });
     if (!status.cluster.incarnation) {
       doubt();
       return get("readyz"); // which fails, and says what the node waits for
     }
     remember(status.nodes);
-    show(headline, verdict(status));
+    noteStatus(status);
     show(details, describe(status));
+    show(headline, verdict(status, !!details.querySelector(".bad, .warn")));
     details.classList.remove("outdated");
     clearTimeout(timer);
     timer = setTimeout(doubt, freshMs);
@@ -40,7 +43,7 @@ export function clusterView() {
   return {
     title: "Cluster",
     content: [headline, details],
-    refresh: () => refresh().catch((error) => {
+    refresh: (signal) => refresh(signal).catch((error) => {
       doubt();
       throw error;
     }),

@@ -1,4 +1,4 @@
-import { counted, h, show } from "./dom.js";
+import { counted, h, nameClass, show } from "./dom.js";
 import { completions, isName } from "./names.js";
 import { pause, typingMs } from "./pause.js";
 import { spellsOut } from "./search.js";
@@ -34,7 +34,7 @@ export function titleField({ id, label, action, offers, take, edited }) {
 
   function draw() {
     show(list, options.map((s, i) => h("li", { id: `${id}-${i}`, role: "option", "aria-selected": `${i === active}` },
-      h("span", { class: "name" }, s.title), h("span", { class: "faint" }, counted(s.usersCount, "user")))));
+      h("span", { class: nameClass(s.title) }, s.title), h("span", { class: "faint" }, counted(s.usersCount, "user")))));
     list.hidden = options.length === 0;
     input.ariaExpanded = `${!list.hidden}`;
     if (active < 0) input.removeAttribute("aria-activedescendant");

@@ -1,4 +1,5 @@
-import { hasStatus } from "./api.js";
+import { connection, hasStatus, Outage } from "./api.js";
+import { lastAsked, noteAsked } from "./place.js";
 
 /** @typedef {Node | string} Child */
 /** @typedef {Child | Child[]} Children */
@@ -39,14 +40,28 @@ export const h = (tag, attributes = {}, ...children) => fill(document.createElem
 export const svg = (tag, attributes = {}, ...children) => fill(document.createElementNS("http://www.w3.org/2000/svg", tag), attributes, children);
 
 /**
+ * keyOf says what a child stands for, wherever it is among its siblings: its data-key, or for a row its first link.
+ * @param {Node} node
+ */
+function keyOf(node) {
+  if (node instanceof HTMLTableRowElement) return node.querySelector("a")?.href;
+  return node instanceof HTMLElement ? node.dataset.key : undefined;
+}
+
+/**
  * show gives an element these children, which have no handlers. It changes only what differs, so that
- * a refresh keeps the focus, the selection, what is unfolded, and a screen reader's place.
+ * a refresh keeps the focus, the selection, what is unfolded, and a screen reader's place. Children with a key are
+ * moved, and the others are compared by position.
  * @param {Node} element
  * @param {Children[]} children
  */
 export function show(element, ...children) {
   const wanted = [...h("div", {}, ...children).childNodes];
+  const focused = document.activeElement;
   wanted.forEach((child, i) => {
+    const key = keyOf(child);
+    const same = key && ([...element.childNodes].slice(i).find((node) => keyOf(node) === key) ?? child);
+    if (same && same !== element.childNodes[i]) element.insertBefore(same, element.childNodes[i] ?? null);
     const old = element.childNodes[i];
     if (old instanceof HTMLDetailsElement && child instanceof HTMLDetailsElement) child.open = old.open;
     if (!old) element.appendChild(child);
@@ -54,6 +69,7 @@ export function show(element, ...children) {
     else if (!old.isEqualNode(child)) show(old, ...child.childNodes);
   });
   while (element.childNodes.length > wanted.length) element.lastChild?.remove();
+  if (focused instanceof HTMLElement && focused !== document.activeElement) focused.focus({ preventScroll: true }); // a move takes it away
 }
 
 /**
@@ -77,29 +93,35 @@ export function table(name, headings, rows) {
 }
 
 /**
- * question is a form with one field, and below it what answer makes of its value.
+ * question is a form with one field, and below it what answer makes of its value. It asks again when the user comes back to the view.
  * @param {string} label
  * @param {string} action
- * @param {Attributes} attributes
+ * @param {Attributes & {id: string}} attributes
  * @param {(value: string) => Promise<Children>} answer
  */
 export function question(label, action, attributes, answer) {
   const input = h("input", { required: "", autocomplete: "off", spellcheck: "false", ...attributes });
   const result = h("div", { role: "status" });
   let asked = 0;
-  /** @param {SubmitEvent} event */
+  /** @param {SubmitEvent} [event] */
   async function onsubmit(event) {
-    event.preventDefault();
+    event?.preventDefault();
+    noteAsked(input.id, input.value);
     const mine = ++asked;
     show(result, "Looking up…");
     const reply = await answer(input.value).catch(failed);
     if (mine === asked) show(result, reply);
   }
+  input.value = lastAsked(input.id) ?? "";
+  if (input.value) onsubmit();
   return h("div", {}, h("form", { onsubmit }, h("label", {}, label, input), h("button", {}, action)), result);
 }
 
+/** @param {string} name is shown in quotation marks if it begins or ends with something that cannot be seen */
+export const nameClass = (name) => (/^[\s\p{Cf}]|[\s\p{Cf}]$/u.test(name) ? "name padded" : "name");
+
 /** @param {string} title */
-export const segmentLink = (title) => h("a", { class: "name", href: "#segments/" + encodeURIComponent(title) }, title);
+export const segmentLink = (title) => h("a", { class: nameClass(title), href: "#segments/" + encodeURIComponent(title) }, title);
 
 /** @param {string} text a title or an ID in a sentence, shown so that spaces at its ends can be seen */
 export const named = (text) => h("code", { class: "name" }, text);
@@ -108,7 +130,18 @@ export const named = (text) => h("code", { class: "name" }, text);
 export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slice(1) + ".";
 
 /** @type {(error: unknown, lead?: string) => HTMLElement} The lead is a sentence about what follows from the error. */
-export const failed = (error, lead) => h("p", { class: "notice bad" }, lead ? lead + " " : [], sentence(error instanceof Error ? error.message : `${error}`));
+export function failed(error, lead) {
+  const cause = sentence(error instanceof Error ? error.message : `${error}`);
+  return h("p", { class: "notice bad" }, lead ? lead + " " : [], error instanceof Outage ? h("span", { class: "outage" }, cause) : cause);
+}
+
+// When an outage ends, its notices stop reporting it. They still say what was not done.
+connection.addEventListener("recovery", () => {
+  for (const cause of document.querySelectorAll(".outage")) {
+    cause.parentElement?.classList.remove("bad");
+    cause.replaceWith("Headcount was not available, but answers again now.");
+  }
+});
 
 /** @type {(error: unknown, done: string) => HTMLElement} failedWrite says whether the write was done, such as "saved". */
 export const failedWrite = (error, done) => failed(error, hasStatus(error, 0, 500, 502, 504) ? `It may or may not have been ${done}: try again.` : `Not ${done}.`);

@@ -1,11 +1,13 @@
 // The URL's fragment names a view and holds its state, as in #segments/sports or #audience?all=sports. A link to
 // the page therefore shows the same to somebody else, and nothing of it is sent to a server.
-import { get, hasStatus, learnRoles, may, usesToken } from "./api.js";
+import { connection, get, hasStatus, learnRoles, may, Outage, send, usesToken } from "./api.js";
 import { audienceView } from "./audience.js";
 import { clusterView } from "./cluster.js";
-import { failed, h, sentence, show } from "./dom.js";
-import { watchHealth } from "./health.js";
+import { failed, h, nameClass, sentence, show } from "./dom.js";
+import { healthLine, noteStatus, otherNodes, watchHealth } from "./health.js";
 import { pause } from "./pause.js";
+import { changePlace, forgetPlaces, releasePlace, restorePlace } from "./place.js";
+import "./repeats.js";
 import { savedListView } from "./saved-list.js";
 import { savedView } from "./saved-page.js";
 import { segmentView } from "./segment.js";
@@ -30,6 +32,7 @@ import { userView } from "./user.js";
 const part = (/** @type {string} */ selector) => /** @type {HTMLElement} */ (document.querySelector(selector));
 
 const refreshMs = 2000;
+const patienceSeconds = 2; // for a refresh before the node is probed, and then for the probe
 const trouble = part("#trouble");
 const signOut = part("#sign-out");
 const links = [...part("nav").querySelectorAll("a")];
@@ -46,11 +49,12 @@ let rolesKnown = false;
 function open(view) {
   current?.close?.();
   [current, refreshedAt] = [view, ""];
-  const heading = h("h1", { tabindex: -1 }, view.title);
+  const heading = h("h1", { class: nameClass(view.title), tabindex: -1 }, view.title);
   document.title = view.title + " · Headcount";
   part("main").replaceChildren(heading, ...view.content);
   heading.focus();
   show(trouble);
+  restorePlace();
   keepFresh(view);
 }
 
@@ -59,30 +63,55 @@ async function keepFresh(view) {
   refreshing.abort();
   const { signal } = (refreshing = new AbortController());
   while (view.refresh && !signal.aborted) {
+    const finished = new AbortController();
+    probeIfSlow(AbortSignal.any([signal, finished.signal]));
     const error = await view.refresh(signal).then(() => null, (e) => e);
+    finished.abort();
     if (signal.aborted) return;
     if (error?.status === 401) return askForToken();
     if (error?.status === 403) return open({ title: "Not allowed", content: [failed(error)] });
     if (error?.status === 400) return open({ title: "This link is not valid", content: [failed(error)] });
     if (!error) refreshedAt = new Date().toLocaleTimeString();
-    show(trouble, error ? `${sentence(error.message)}${refreshedAt && ` What you see is from ${refreshedAt}.`} Trying again.` : []);
+    show(trouble, error ? aboutTrouble(error) : []);
     if (view.expensive) return;
     await pause(error ? refreshMs : view.refreshMs ?? refreshMs);
   }
 }
 
+/**
+ * probeIfSlow tells a node that hangs from one that is busy with a refresh, which may rightly take many seconds.
+ * @param {AbortSignal} signal ends with the refresh
+ */
+async function probeIfSlow(signal) {
+  let hung = false;
+  while (!signal.aborted) {
+    await pause(patienceSeconds * 1000);
+    const error = await send("healthz", { seconds: patienceSeconds, signal }).then(() => null, (e) => e);
+    if (signal.aborted) return;
+    const hangs = hasStatus(error, 0);
+    if (hangs || hung) show(trouble, hangs ? aboutTrouble(error) : []);
+    hung = hangs;
+  }
+}
+
+/** @param {Error} error */
+const aboutTrouble = (error) =>
+  [`${sentence(error.message)}${refreshedAt && ` What you see is from ${refreshedAt}.`} Trying again.`, ...(error instanceof Outage ? otherNodes() : [])];
+
 function route() {
+  changePlace();
   const fragment = location.hash || links.find((a) => !a.hidden)?.hash || "#segments";
   const [, place = "", name, title, query] = fragment.match(/^(#([^/?]*)\/?([^?]*))\??(.*)/) ?? [];
   const state = new URLSearchParams(query);
   /** @type {Changed} */
   function changed(state) {
     if (current !== view) return; // a late reply, after the user has left
-    history.replaceState(null, "", state.size ? `${place}?${state}` : place);
+    history.replaceState(history.state, "", state.size ? `${place}?${state}` : place);
+    releasePlace();
     keepFresh(view);
   }
   for (const a of links) a.ariaCurrent = a.hash === "#" + name ? "page" : null;
-  part("#health").hidden = name === "cluster";
+  healthLine.hidden = name === "cluster";
   const view = viewOf(name, title, state, changed);
   open(view);
 }
@@ -111,6 +140,8 @@ function decoded(text) {
  */
 function endSession(view) {
   session.abort();
+  forgetPlaces();
+  noteStatus();
   [sessionToken, rolesKnown] = [token.get(), false];
   for (const a of links) a.hidden = true;
   signOut.hidden = !sessionToken; // after a refusal, another tab's remembered token may be left
@@ -148,7 +179,7 @@ async function beginSession() {
   if (signal.aborted) return;
   part('[href="#cluster"]').hidden = !seesCluster && usesToken();
   if (!mayRead) route();
-  if (seesCluster) watchHealth(part("#health"), signal);
+  if (seesCluster) watchHealth(signal);
 }
 
 // followToken catches up with what other tabs have done to the token.
@@ -162,6 +193,7 @@ signOut.onclick = () => {
   token.signOut();
   askForToken();
 };
+connection.addEventListener("unauthorized", () => rolesKnown && askForToken());
 addEventListener("storage", followToken);
 addEventListener("pageshow", followToken); // the back button can bring a page back as it was left
 addEventListener("hashchange", () => rolesKnown && route());

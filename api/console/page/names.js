@@ -28,8 +28,8 @@ async function titlesWith(text, limit, signal) {
 }
 
 /**
- * completions returns the segments whose titles contain a text, the best match first, and then those that contain its
- * words. If there may be further ones, all is false.
+ * completions returns the segments whose titles contain a text or its words, the best match first. If there may be further ones,
+ * all is false.
  * @type {(text: string, limit: number, signal: AbortSignal) => Promise<{segments: Segment[], all: boolean}>}
  */
 export async function completions(text, limit, signal) {
@@ -38,8 +38,7 @@ export async function completions(text, limit, signal) {
   const search = await searchFor(searchable(text.trim()), { signal });
   if (!search.byWords) return { segments: literal, all: !search.tooCommon };
   const { segments } = await allMatches(search, "segments?sort=match&figures=false", { signal });
-  const further = segments.filter((s) => !literal.some((l) => l.title === s.title));
-  return { segments: [...literal, ...further].slice(0, limit), all: literal.length + further.length <= limit };
+  return { segments: segments.slice(0, limit), all: segments.length <= limit };
 }
 
 /**

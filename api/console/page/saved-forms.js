@@ -4,7 +4,7 @@
 import { Failure, hasStatus, send, writeSeconds } from "./api.js";
 import { failedWrite, h, instant, named } from "./dom.js";
 import { withPrecedence } from "./expression.js";
-import { checkName, described, pathOf, versionOf } from "./saved.js";
+import { checkDescription, checkName, described, pathOf, versionOf } from "./saved.js";
 
 /** @typedef {import("./saved.js").Version} Version */
 /** @typedef {{q: string, description: string}} Content */
@@ -15,6 +15,7 @@ import { checkName, described, pathOf, versionOf } from "./saved.js";
  * @type {(name: string, content?: Content, was?: Version) => Promise<{theirs?: Version} | undefined>}
  */
 async function write(name, content, was) {
+  checkDescription(content?.description ?? "");
   try {
     await send(pathOf(name), { method: content ? "PUT" : "DELETE", question: content, headers: was ? { "If-Match": was.tag } : { "If-None-Match": "*" }, seconds: writeSeconds });
     return undefined;
@@ -43,8 +44,16 @@ function writeForm({ fields, name, content, doubt, was, done, cancel }) {
   const [action, past, insist] = content ? ["Save", "saved", "Replace it with mine"] : ["Delete", "deleted", "Delete it anyway"];
   const submit = h("button", { name: "write" }, action);
   const outcome = h("div", { role: "alert" });
-  const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)) }, fields,
+  const form = h("form", { class: "editor", onsubmit: (e) => (e.preventDefault(), attempt(was)), oninput }, fields,
     h("div", { class: "actions" }, submit, cancel ? h("button", { type: "button", name: "cancel", onclick: () => submit.ariaDisabled || cancel() }, "Cancel") : []), outcome);
+
+  let target = ""; // the name of the last attempt
+
+  // Another version of the same audience stays in view, so that the user can work it in.
+  function oninput() {
+    if (name() !== target) outcome.replaceChildren();
+    dropError(form);
+  }
 
   /** @param {Version} [seen] */
   async function attempt(seen) {
@@ -53,7 +62,7 @@ function writeForm({ fields, name, content, doubt, was, done, cancel }) {
     if (outcome.contains(document.activeElement)) submit.focus();
     outcome.replaceChildren();
     try {
-      const target = name();
+      target = name();
       checkName(target);
       const replaced = seen?.name === target ? seen : undefined; // the user may have typed another name since
       const question = doubt?.(() => attempt(seen));
@@ -63,6 +72,7 @@ function writeForm({ fields, name, content, doubt, was, done, cancel }) {
       else if (form.isConnected) done(target);
     } catch (error) {
       outcome.append(failedWrite(error, past));
+      if (error instanceof Failure) placeCaret(form.querySelector("textarea[name=q]"), error.problem?.position);
     }
     submit.ariaDisabled = null;
     outcome.firstElementChild?.scrollIntoView({ block: "nearest" });
@@ -80,18 +90,29 @@ function writeForm({ fields, name, content, doubt, was, done, cancel }) {
   return form;
 }
 
+/** @param {HTMLElement} form whose content has changed, so that its error may be mended */
+export const dropError = (form) => form.querySelector("[role=alert] > .notice:not(.warn)")?.remove();
+
+/** @type {(field: HTMLTextAreaElement | null, position?: number) => void} The position counts characters, from 1. */
+function placeCaret(field, position) {
+  if (!field || !position) return;
+  const offset = [...field.value].slice(0, position - 1).join("").length;
+  field.focus();
+  field.setSelectionRange(offset, offset);
+}
+
 const verbatim = { required: "", autocomplete: "off", autocapitalize: "off", spellcheck: "false" };
 
 /**
  * saveForm gives the builder's expression a name, and opens its page. If that replaces an audience, its description
- * stays unless another is given.
+ * stays unless another is given. A typed name is trimmed, but the suggested one is that of an audience, whatever its ends are.
  * @type {(suggested: string, q: () => string) => HTMLElement}
  */
 export function saveForm(suggested, q) {
   const [name, description] = [h("input", { name: "audience", value: suggested, ...verbatim }), h("input", { name: "description", autocomplete: "off" })];
   return writeForm({
     fields: [h("label", {}, "Name", name), h("label", {}, "Description (optional)", description)],
-    name: () => name.value,
+    name: () => (name.value === suggested ? suggested : name.value.trim()),
     content: (replaced) => ({ q: q(), description: description.value || (replaced?.description ?? "") }),
     done: (name) => (location.hash = pathOf(name)),
   });

@@ -2,8 +2,8 @@ import { get } from "./api.js";
 import { counted, h, show } from "./dom.js";
 import { trendLine } from "./figures.js";
 import { pause } from "./pause.js";
-import { age, pathOf, someTitles, ticksOf } from "./saved.js";
-import { matcher } from "./search.js";
+import { age, savedLink, someTitles, ticksOf } from "./saved.js";
+import { matcher, noMatch, spellsOut } from "./search.js";
 
 /** @typedef {import("./saved.js").Definition & Partial<import("./saved.js").Count>} Row */
 
@@ -30,6 +30,7 @@ export function savedListView(state, changed) {
 
   const search = h("input", { id: "search", type: "search", placeholder: "Name or segment", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput: () => go(1) });
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
+  const searchNote = h("div", { role: "status" });
   const body = h("tbody");
   const previous = h("button", { id: "previous", onclick: () => turn(-1) }, "Previous");
   const next = h("button", { id: "next", onclick: () => turn(1) }, "Next");
@@ -43,6 +44,7 @@ export function savedListView(state, changed) {
   function selection() {
     const isFound = matcher(search.value.trim());
     const matches = all.filter((a) => isFound([a.name, a.q, a.description].join("\n")));
+    matches.sort((a, b) => Number(spellsOut(b.name, search.value)) - Number(spellsOut(a.name, search.value)));
     const last = Math.max(1, Math.ceil(matches.length / pageRows));
     const page = Math.min(last, Math.max(1, parseInt(state.get("page") ?? "") || 1));
     return { matches: matches.length, page, last, rows: matches.slice((page - 1) * pageRows, page * pageRows) };
@@ -72,7 +74,7 @@ export function savedListView(state, changed) {
 
   /** @param {Row} audience */
   const row = ({ name, q, description, usersCount, asOf, emptySegments }) => h("tr", {},
-    h("td", { class: "text" }, h("a", { class: "name", href: "#" + pathOf(name) }, name), h("small", {}, description || q),
+    h("td", { class: "text" }, savedLink(name), h("small", {}, description || q),
       emptySegments?.length ? h("small", { class: "warn" }, "No members in ", someTitles(emptySegments, 3)) : []),
     h("td", { class: "drawing" }, trend(name)),
     h("td", { class: "number", "data-title": "Users" }, usersCount?.toLocaleString() ?? "–"),
@@ -82,6 +84,7 @@ export function savedListView(state, changed) {
     const { matches, page, last, rows } = selection();
     [list.hidden, pager.hidden] = [matches === 0, last === 1];
     show(summary, (search.value ? `${matches.toLocaleString()} of ` : "") + counted(all.length, "saved audience"));
+    show(searchNote, all.length > 0 && matches === 0 ? noMatch("saved audience") : []);
     show(body, rows.map(row));
     show(position, `Page ${page} of ${last}`);
     [previous.ariaDisabled, next.ariaDisabled] = [`${page === 1}`, `${page === last}`];
@@ -89,7 +92,7 @@ export function savedListView(state, changed) {
 
   return {
     title: "Saved audiences",
-    content: [toolbar, list, h("p", {}, h("a", { href: "#audience" }, "Build an audience"), " and save it, to follow its size over time.")],
+    content: [toolbar, searchNote, list, h("p", {}, h("a", { href: "#audience" }, "Build an audience"), " and save it, to follow its size over time.")],
     async refresh(signal) {
       if (listDue) draw(); // searching and paging go on while the node does not answer
       if (Date.now() >= listDue) {

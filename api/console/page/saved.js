@@ -1,6 +1,6 @@
 // What the views of saved audiences share.
 import { Failure, get, hasStatus, send } from "./api.js";
-import { counted, h, named } from "./dom.js";
+import { counted, h, nameClass, named } from "./dom.js";
 import { withPrecedence } from "./expression.js";
 import { isName } from "./names.js";
 
@@ -9,10 +9,20 @@ import { isName } from "./names.js";
 /** @typedef {{usersCount: number, asOf: number, emptySegments?: string[], warning?: string}} Count */
 /** @typedef {import("./chart.js").Plotted & {emptySegments?: string[]}} Tick */
 
+const descriptionBytesMax = 1024;
 const oldSeconds = 300; // a count is normally renewed within a minute
 
 /** @param {string} name The path of the API is also the fragment of the audience's page. */
 export const pathOf = (name) => "audiences/" + encodeURIComponent(name);
+
+/** @param {string} name */
+export const savedLink = (name) => h("a", { class: nameClass(name), href: "#" + pathOf(name) }, name);
+
+/** @param {string} description is refused here, because a node would explain it in terms of the request's body */
+export function checkDescription(description) {
+  const { read } = new TextEncoder().encodeInto(description, new Uint8Array(descriptionBytesMax));
+  if (read < description.length) throw new Failure(`The description is too long. Shorten it by ${counted([...description.slice(read)].length, "character")}`, 400);
+}
 
 /** @param {string} name is refused here, because a browser would take dots for a step to another path */
 export function checkName(name) {

@@ -1,6 +1,7 @@
 // Search by words. A node finds only the titles that contain a text as it stands. So the page asks for the titles that
 // contain the rarest word of a search, and keeps those that also contain the other words.
 import { get, parameter, send } from "./api.js";
+import { h } from "./dom.js";
 
 /** @typedef {import("./names.js").Segment} Segment */
 
@@ -52,6 +53,9 @@ export function spellsOut(title, typed) {
   return typedWords.length > 0 && typedWords.every((word) => titleWords.includes(word));
 }
 
+/** @param {string} searched what the search looks at, such as "title" */
+export const noMatch = (searched) => h("p", { class: "notice" }, `No ${searched} contains all that you typed. Check the spelling, or try fewer or shorter words.`);
+
 /**
  * searchFor decides what to ask the node for.
  * @type {(typed: string, options: import("./api.js").Options) => Promise<Search>}
@@ -92,7 +96,8 @@ export async function allMatches({ typed, asked }, path, options) {
 }
 
 /**
- * closestFirst has the order of the node's sort=match. The titles that have only the words of the text come last.
+ * closestFirst puts the titles that have the typed words whole before those that have them as parts of words. Within each group it has
+ * the order of the node's sort=match, and the titles that have only the words of the text come last.
  * @type {(segments: Segment[], typed: string) => Segment[]}
  */
 function closestFirst(segments, typed) {
@@ -100,7 +105,8 @@ function closestFirst(segments, typed) {
   /** @param {string} title */
   function distance(title) {
     const lower = folded(title);
-    return [title === typed, lower === text, lower.startsWith(text), lower.includes(text), true].indexOf(true);
+    const ranks = [title === typed, lower === text, lower.startsWith(text), lower.includes(text), true];
+    return ranks.indexOf(true) + (spellsOut(title, typed) ? 0 : ranks.length);
   }
   return segments.map((segment) => ({ segment, distance: distance(segment.title) }))
     .sort((a, b) => a.distance - b.distance || b.segment.usersCount - a.segment.usersCount)

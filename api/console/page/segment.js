@@ -7,6 +7,7 @@ import { figure, percent, shareBar, signed } from "./figures.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
 import { day, panel } from "./panel.js";
+import { lastAsked, noteAsked } from "./place.js";
 import { userQuestion } from "./user.js";
 
 /** @typedef {import("./chart.js").Point} Point */
@@ -85,6 +86,7 @@ function overlapQuestion(title) {
 
   /** @param {string} other */
   async function take(other) {
+    noteAsked("other", other);
     asking.abort();
     const { signal } = (asking = new AbortController());
     show(result, h("p", { class: "faint" }, "Counting…"));
@@ -93,6 +95,8 @@ function overlapQuestion(title) {
   }
 
   const field = titleField({ id: "other", label: "Other segment", action: "Compare", offers: (other) => other !== title, take });
+  const before = lastAsked("other");
+  if (before) take(before);
   return { element: h("div", {}, field.element, result), close: () => asking.abort() };
 }
 

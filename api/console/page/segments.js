@@ -4,7 +4,7 @@ import { whyEmpty } from "./empty.js";
 import { signed, trendLine } from "./figures.js";
 import { searchable } from "./names.js";
 import { pause, typingMs } from "./pause.js";
-import { allMatches, candidatesMax, matchesAsCSV, searchFor } from "./search.js";
+import { allMatches, candidatesMax, matchesAsCSV, noMatch, searchFor } from "./search.js";
 
 /** @typedef {import("./names.js").Segment & {trend?: number[], change?: number, expiring?: number}} Row */
 
@@ -84,6 +84,9 @@ export function segmentsView(state, changed) {
       if (value) state.set(key, value);
       else state.delete(key);
     }
+    list.ariaBusy = "true"; // until the rows are those that were asked for
+    show(summary, "Loading…");
+    show(searchNote);
     changed(state);
   }
 
@@ -117,7 +120,7 @@ export function segmentsView(state, changed) {
       const [path, options] = [sortedPath(), { seconds: downloadSeconds }];
       saveFile("segments.csv", await matchesAsCSV(await searchFor(typed(), options), path, options));
     } catch (error) {
-      show(problem, failed(error));
+      show(problem, failed(error, "No file was saved."));
     }
     download.ariaDisabled = null;
   }
@@ -136,6 +139,7 @@ export function segmentsView(state, changed) {
     const names = columns.map(({ name }) => (typeof name === "string" ? name : name(page)));
     captions.forEach((caption, i) => show(caption, names[i]));
     [filled.hidden, list.hidden, pager.hidden] = [page.total === 0, page.matches === 0, lastPage() === 1];
+    list.ariaBusy = null;
     show(summary, (state.has("search") ? `${page.matches.toLocaleString()} of ` : "") + counted(page.total, "segment"));
     headings.forEach((th, i) => (th.ariaSort = columns[i].sort !== page.sort ? null : page.order === "asc" ? "ascending" : "descending"));
     show(body, page.segments.map((s) => h("tr", {}, columns.map((c, i) => h("td", { class: c.class, "data-title": names[i] }, c.cell(s))))));
@@ -156,7 +160,7 @@ export function segmentsView(state, changed) {
       const options = { seconds: listSeconds, signal };
       const search = await searchFor(typed(), options);
       const page = await read(search, options);
-      show(searchNote, search.tooCommon ? h("p", { class: "notice" }, tooCommon) : []);
+      show(searchNote, search.tooCommon ? h("p", { class: "notice" }, tooCommon) : [], page.matches ? [] : noMatch("title"));
       if (page.total > 0) empty.replaceChildren();
       else if (!empty.hasChildNodes()) empty.replaceChildren(...whyEmpty(page.prefix));
       shown = page;

@@ -1,7 +1,7 @@
-import { get } from "./api.js";
+import { Failure, get } from "./api.js";
 import { counted, failed, h, instant, named, question, segmentLink, table, warned } from "./dom.js";
 import { isName } from "./names.js";
-import { pathOf } from "./saved.js";
+import { savedLink } from "./saved.js";
 
 /** @typedef {{ID: string, segments: {title: string, expiredSegment: number}[], suppressedUntil?: number}} User */
 
@@ -22,6 +22,7 @@ const lookUp = async (IDs) => (await get("users/lookup", { question: { IDs } }))
 export function userQuestion(title) {
   return question("User ID", "Look up", { id: "user-id", autocapitalize: "off" }, async (typed) => {
     const bare = typed.trim();
+    if (!isName(typed) && !isName(bare)) throw new Failure("A user ID has at most 128 bytes (about 128 plain letters), and no tabs or other control characters", 400);
     const [user] = await lookUp([isName(typed) ? typed : bare]); // a cell of a spreadsheet comes with a tab
     const notes = typed === bare ? [] : [h("p", { class: "notice warn" }, "What you typed begins or ends with a space. A space is part of an ID.")];
     if (typed === bare && user.segments.length > 0) return describe(user, title);
@@ -51,7 +52,7 @@ async function describe({ ID, segments, suppressedUntil }, title, lead = "") {
 async function audiencesOf(ID) {
   /** @type {{audiences: string[], warning?: string}} */
   const { audiences, warning } = await get("users/lookup/audiences", { question: { ID } });
-  const rows = audiences.map((name) => [h("a", { class: "name", href: "#" + pathOf(name) }, name)]);
+  const rows = audiences.map((name) => [savedLink(name)]);
   if (rows.length > 0) return [table("The user's saved audiences", ["Saved audience"], rows), ...warned(warning)];
   return warning ? warned(warning) : [h("small", {}, "This user is in no saved audience.")];
 }

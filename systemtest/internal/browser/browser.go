@@ -118,22 +118,6 @@ func (b Tab) TabTo(selector, keys string) {
 	b.T.Fatalf("the Tab key does not reach %s", selector)
 }
 
-// Click clicks the mouse where an element is drawn, whether or not the element takes input.
-func (b Tab) Click(selector string) {
-	b.T.Helper()
-	b.Until(fmt.Sprintf("document.querySelector(%q)?.checkVisibility()", selector))
-	centre := b.Value(fmt.Sprintf(`(e => {
-		e.scrollIntoView({block: "center"});
-		const box = e.getBoundingClientRect();
-		return (box.left + box.width / 2) + " " + (box.top + box.height / 2);
-	})(document.querySelector(%q))`, selector))
-	var x, y float64
-	if _, err := fmt.Sscan(centre, &x, &y); err != nil {
-		b.T.Fatal(err)
-	}
-	b.Do(chromedp.MouseClickXY(x, y))
-}
-
 // Value returns what an expression of JavaScript gives, as a string.
 func (b Tab) Value(expression string) string {
 	b.T.Helper()
@@ -195,13 +179,17 @@ const unlabelled = `[...document.querySelectorAll("td")].filter(cell => {
 func (b Tab) Look(view string) {
 	b.T.Helper()
 	b.Until(`[...document.querySelectorAll("input, textarea")].every(e => e.labels.length)`)
+	var screen []chromedp.EmulateViewportOption
+	if b.Value("navigator.maxTouchPoints") != "0" {
+		screen = append(screen, chromedp.EmulateTouch)
+	}
 	for _, scheme := range []string{"light", "dark"} {
 		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}}
 		if _, err := chromedp.Call(b.ctx, emulation.SetEmulatedMedia, media); err != nil {
 			b.T.Fatal(err)
 		}
 		for _, width := range []int64{360, 1440} {
-			b.Do(chromedp.EmulateViewport(width, 1300))
+			b.Do(chromedp.EmulateViewport(width, 1300, screen...))
 			b.Until(fmt.Sprintf("innerWidth === %d && document.documentElement.scrollWidth <= innerWidth", width))
 			b.Until(`[...document.querySelectorAll(".uplot")].every(e => e.offsetWidth === e.parentElement.clientWidth)`)
 			if cells := b.Value(unlabelled); cells != "" {
