@@ -87,6 +87,7 @@ func TestEveryRouteWithEveryToken(t *testing.T) {
 		{"POST /users/lookup/segments", `{"IDs":["secret-user"],"titles":["ads-1"],"horizon":60}`, "read ads"},
 		{"POST /users/lookup/segments", `{"IDs":["secret-user"],"titles":["ads-1","news"],"horizon":60}`, "read"},
 		{"POST /users/lookup/rows", `{"IDs":["secret-user"]}`, "write"},
+		{"POST /users/lookup/all", `{"ID":"secret-user"}`, "members"},
 		{"POST /cluster/unsuppress", `{"ID":"secret-user"}`, "operate"},
 		{"GET /token", "", "read add write curate members monitor operate ads"},
 		{"DELETE /segments/news", "", "write"},

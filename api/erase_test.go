@@ -27,6 +27,11 @@ func (t *town) Remains(context.Context, node.Read, [][]byte) (memberlists.Remain
 	return memberlists.Remains{Stage: memberlists.Copied}, t.readErr
 }
 
+func (t *town) PersonalData(_ context.Context, id []byte) (node.PersonalData, error) {
+	memberships, err := t.User(node.Read{}, id)
+	return node.PersonalData{Time: t.now.Unix(), Memberships: memberships}, err
+}
+
 // A 503 promises that nothing was changed.
 func TestAnErasureThatFailsInPartSaysSo(t *testing.T) {
 	town := newTown()

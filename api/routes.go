@@ -75,6 +75,7 @@ func servedRoutes() []route {
 		{method: "POST", pattern: "/users/lookup/expiries", serve: (*exchange).postExpiries, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "POST", pattern: "/users/lookup/segments", serve: (*exchange).postHoldings, role: access.Read, body: true, query: query.Read, byUser: true},
 		{method: "POST", pattern: "/users/lookup/rows", serve: (*exchange).postRemains, role: access.Write, global: true, body: true, query: query.Version},
+		{method: "POST", pattern: "/users/lookup/all", serve: (*exchange).postPersonalData, role: access.Members, global: true, audit: "access-request", body: true},
 		{method: "GET", pattern: "/users/{ID}", serve: (*exchange).getUser, role: access.Read, query: query.Read, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/audiences", serve: (*exchange).getUserAudiences, role: access.Read, query: query.Read | query.AllowEmpty, byUser: true},
 		{method: "GET", pattern: "/users/{ID}/segments/{title}", serve: (*exchange).getMembership, role: access.Read, query: query.Read, byUser: true},

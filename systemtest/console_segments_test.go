@@ -129,7 +129,7 @@ func TestConsoleSegment(t *testing.T) {
 	b.Press("#user-id", "u2400\r")
 	b.Shows("main p", "u2400 is in 1 segment.")
 	b.Press("#user-id", "u2400 \r")
-	b.Shows("main p", "What you typed begins or ends with a space. A space is part of an ID.", "u2400  is in no segment.", "Without a space, u2400 is in 1 segment.")
+	b.Shows("main p", "What you typed begins or ends with a space. A space is part of an ID.", "u2400  is in no segment. Memberships that have expired are not counted.", "Without a space, u2400 is in 1 segment.")
 	b.Look("user")
 	b.Press("#user-id", "padded\r")
 	b.Sees("This ID is stored with a space")

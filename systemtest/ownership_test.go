@@ -376,6 +376,7 @@ func (s *site) wantUsersRefused(words string) {
 		{http.MethodGet, "/users/erased?consistency=local"},
 		{http.MethodGet, "/users/erased/segments/vip"},
 		{http.MethodPost, "/users/lookup", `{"IDs":["erased"]}`},
+		{http.MethodPost, "/users/lookup/all", `{"ID":"erased"}`},
 		{http.MethodPost, "/users/lookup/expiries", `{"IDs":["erased"],"titles":["vip"]}`},
 		{http.MethodPost, "/users/lookup/segments", `{"IDs":["erased"],"titles":["vip"],"horizon":0}`},
 		{http.MethodGet, "/segments/vip/users?allow_incomplete=true"},

@@ -129,6 +129,7 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 		"audience|sports AND NOT optout|--at|1d":                   {`2\n`, `"usersCount":2`},
 		"rank|--saved|fans|--limit|1|--at|1d":                      {`SEGMENT +USERS +SHARE\n`, `"usersCount":2`},
 		"get|ann":                                                  {`SEGMENT +EXPIRES\nsports .*`, `"ID":"ann"`},
+		"get|--all|cem":                                            {`Data held about .*Events in the feed: 2\n.*`, `"reason":"removed"`},
 		"get|ann|optout":                                           {`absent\n`, `"member":false`},
 		"lookup|ann":                                               {`ID .*\nann +sports .*`, `"users":\[\{"ID":"ann"`},
 		"saved|list":                                               {`NAME .*\nfans .*`, `"name":"fans"`},

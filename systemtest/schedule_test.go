@@ -102,6 +102,7 @@ var gateTests = harness.Suite{
 	TestOlderDisksServeNobodyWhilePostgresIsDown,
 	TestARestoredJobUndoesNoErasure,
 	TestErasureWaitsForPostgresAndFailsIfARowRemains,
+	TestAnAccessRequestShowsAllThatIsHeld,
 	TestSuppressionsAndTheirLiftsSurviveAResync,
 	TestASuppressedIDThatIsSentAgainIsPurgedAgain,
 	TestDataThatWasSetAsideIsPurged,

@@ -42,6 +42,7 @@ func largestRequests() map[string][]largeRequest {
 		"POST /users/lookup/expiries": large("/users/lookup/expiries", jsonOf(map[string]any{"IDs": formatEach("u%d", 10_000), "titles": slices.Repeat([]string{"vip"}, 10_000)}), 15),
 		"POST /users/lookup/segments": large("/users/lookup/segments", jsonOf(map[string]any{"IDs": formatEach("u%d", 10_000), "titles": formatEach("s%d", 256), "horizon": 0}), 800),
 		"GET /users/{ID}":             large("/users/wide", "", 1500),
+		"POST /users/lookup/all":      large("/users/lookup/all", `{"ID":"wide"}`, 1500),
 		"GET /audiences":              large("/audiences", "", 300),
 		"GET /segments/{title}/users": list("/segments/vip/users?", ""),
 		"GET /audience/users":         list("/audience/users?q=vip&", ""),

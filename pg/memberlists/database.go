@@ -122,6 +122,8 @@ type List struct {
 
 	allowIncomplete bool
 	stream          *stream
+	cursor          *cursor // of the stream
+	format          Format
 }
 
 // List returns the members that match q, as a page or, if q.Limit is 0, as a stream. It reads from the first PostgreSQL

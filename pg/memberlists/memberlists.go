@@ -9,6 +9,8 @@
 //	incomplete.go  says why a list may lack members
 //	quarantine.go  finds the segments of which PostgreSQL has refused writes
 //	remains.go     finds the rows of users who were erased
+//	person.go      all that the database has about one user, for an access request
+//	search.go      the tables that this is read from
 //	page.go        a page, with a second plan if the first is slow
 //	stream.go      all users as CSV or NDJSON
 //	table.go       all memberships of the table, checked in the same way

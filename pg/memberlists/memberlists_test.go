@@ -176,7 +176,7 @@ func TestStreams(t *testing.T) {
 
 	cut := open[1].Stream(NDJSON)
 	must(cut.Read(make([]byte, 1)))
-	f.exec(`SELECT pg_terminate_backend($1)`, int64(open[1].stream.cursor.tx.Conn().PgConn().PID()))
+	f.exec(`SELECT pg_terminate_backend($1)`, int64(open[1].cursor.tx.Conn().PgConn().PID()))
 	if _, err := io.ReadAll(cut); err == nil {
 		t.Error("a stream without its connection has ended well")
 	}

@@ -40,7 +40,7 @@ func (f Format) appendLine(dst, id []byte) []byte {
 
 // Stream returns the users of a list without a limit. Call it once. The reader returns [io.EOF] only after the last user.
 func (l *List) Stream(f Format) io.ReadCloser {
-	l.stream.format = f
+	l.format = f
 	l.stream.batch.WriteString(headers[f])
 	return l.stream
 }
@@ -55,10 +55,9 @@ func (l *List) Close() {
 // stream fetches a batch whenever its reader has taken the last. Its snapshot ends with its context, even if the reader
 // never comes back.
 type stream struct {
-	list   *List
-	format Format
-	batch  bytes.Buffer
-	err    error // follows the batch
+	next  nextBatch
+	batch bytes.Buffer
+	err   error // follows the batch
 
 	ctx      context.Context
 	cancel   context.CancelCauseFunc
@@ -66,9 +65,11 @@ type stream struct {
 	stallMax time.Duration
 	released chan struct{}
 
-	fetching sync.Mutex // guards the cursor's connection
-	cursor   *cursor
+	fetching sync.Mutex // guards the snapshot's connection
 }
+
+// nextBatch writes the next part of a stream.
+type nextBatch func(context.Context, *bytes.Buffer) (isLast bool, _ error)
 
 var (
 	errStalled = fmt.Errorf("the list was broken off because it was not read for %v", stallMax)
@@ -76,11 +77,30 @@ var (
 )
 
 func (db *Database) newStream(ctx context.Context, of *selection, l *List, release func()) (*stream, error) {
-	c, err := of.openAll(ctx)
-	if err != nil {
+	var err error
+	if l.cursor, err = of.openAll(ctx); err != nil {
 		return nil, err
 	}
-	s := &stream{list: l, cursor: c, stallMax: db.stallMax, released: make(chan struct{})}
+	return db.startStream(l.nextUsers, release), nil
+}
+
+// nextUsers is the [nextBatch] of a list.
+func (l *List) nextUsers(ctx context.Context, to *bytes.Buffer) (isLast bool, _ error) {
+	err := l.cursor.advance(ctx, func(id []byte, _ int64) error {
+		_, err := to.Write(l.format.appendLine(to.AvailableBuffer(), id))
+		return err
+	})
+	if err != nil {
+		to.Reset() // it may have only the users of both an old list and a new one
+	} else if l.cursor.exhausted {
+		err = l.admit(l.cursor.audit(ctx))
+	}
+	return l.cursor.exhausted, err
+}
+
+// startStream calls release when the stream has ended.
+func (db *Database) startStream(next nextBatch, release func()) *stream {
+	s := &stream{next: next, stallMax: db.stallMax, released: make(chan struct{})}
 	s.ctx, s.cancel = context.WithCancelCause(db.ctx)
 	s.stall = time.AfterFunc(s.stallMax, func() { s.cancel(errStalled) })
 	limit := time.AfterFunc(streamMax, func() { s.cancel(errTooLong) })
@@ -92,7 +112,7 @@ func (db *Database) newStream(ctx context.Context, of *selection, l *List, relea
 		release()
 		close(s.released)
 	})
-	return s, nil
+	return s
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -116,18 +136,10 @@ func (s *stream) fetch() error {
 	s.stall.Stop()
 	defer s.stall.Reset(s.stallMax)
 	s.batch.Reset()
-	err := s.cursor.advance(s.ctx, func(id []byte, _ int64) error {
-		_, err := s.batch.Write(s.format.appendLine(s.batch.AvailableBuffer(), id))
-		return err
-	})
-	if err != nil {
-		s.batch.Reset() // it may have only the users of both an old list and a new one
-	} else if s.cursor.exhausted {
-		err = s.list.admit(s.cursor.audit(s.ctx))
-	}
+	isLast, err := s.next(s.ctx, &s.batch)
 	if err != nil { // not wrapped: the EOF of a lost connection must not pass for the end of the list
 		return fmt.Errorf("the list is incomplete: %v", cmp.Or(context.Cause(s.ctx), err))
-	} else if s.cursor.exhausted {
+	} else if isLast {
 		return io.EOF
 	}
 	return nil

@@ -35,7 +35,7 @@ func TestErasingAndBringingBackASegment(t *testing.T) {
 		t.Fatal(err)
 	}
 	server.Path, server.RawQuery = "", ""
-	_, o := startCluster(t, local.Options{Postgres: database.URL()})
+	_, o := startCluster(t, local.Options{Postgres: database.URL(), Settings: local.Settings{"http": {"member_lists: true"}}})
 	terminal := openTerminal(t, o.Port)
 	follow := func(steps ...example) {
 		t.Helper()
@@ -49,11 +49,13 @@ func TestErasingAndBringingBackASegment(t *testing.T) {
 printf 'email\nann@example.com\nBob@Example.com\n' >leavers.csv
 printf '%%s\n' id,segment,expiry {ann,bob}@example.com,buyers,never ann@example.com,optout,never cy,optout,never di,optout,$(($(date +%%s) + 86400)) |
 	headcount import --wait-for-copy -
+headcount put ann@example.com golf --expires-at 2025-01-01T00:00:00Z
 headcount saved put reachable 'buyers AND NOT optout'
 `, o.Dir, database.URL(), server)})
 	recovery := sectionOf(t, "docs/RECOVERY.md", "One segment")
 	follow(recovery[0]) // the dump has Ann
 
+	follow(sectionOf(t, "docs/ERASING.md", "Access requests")...)
 	follow(sectionOf(t, "docs/ERASING.md", "From a request to its receipt")...)
 	follow(example{output: "1\n", code: `grep -c $(printf '%s\n' {ann,bob}@example.com | sha256sum | cut -c1-64) receipt.json` + "\n"})
 
