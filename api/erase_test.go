@@ -23,8 +23,8 @@ func (t *town) Erase(ids [][]byte, _ int64) ([]node.Erasure, []node.ShardIndex, 
 	return erasures, reached, err
 }
 
-func (t *town) Remains(context.Context, node.Read, [][]byte) (memberlists.Remains, error) {
-	return memberlists.Remains{Stage: memberlists.Copied}, t.readErr
+func (t *town) Remains(context.Context, node.Read, [][]byte) (node.Remains, error) {
+	return node.Remains{Stage: memberlists.Copied}, t.readErr
 }
 
 func (t *town) PersonalData(_ context.Context, id []byte) (node.PersonalData, error) {

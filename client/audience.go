@@ -83,7 +83,12 @@ func (c *Client) ask(ctx context.Context, r request, question, value any) (err e
 
 // askEncoded is [Client.ask] for a request that has its body.
 func (c *Client) askEncoded(ctx context.Context, r request, value any) (err error) {
-	r.method, r.contentType, r.question, r.idempotent = http.MethodPost, "application/json", true, true
-	_, err = c.do(ctx, r, value)
+	_, err = c.do(ctx, r.asking(), value)
 	return err
+}
+
+// asking makes the request a POST that only reads.
+func (r request) asking() request {
+	r.method, r.contentType, r.question, r.idempotent = http.MethodPost, "application/json", true, true
+	return r
 }

@@ -92,6 +92,36 @@ func TestErasureWaitsForPostgresAndFailsIfARowRemains(t *testing.T) {
 	got.Want(t, 1, `such as ["ann"]`)
 }
 
+func TestAReceiptCountsTheDeletedRows(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{Shards: 2})
+	erase := func(url string, ids ...string) harness.Result {
+		return harness.Command(t, "erase", "--suppress", "none", "--wait", "--json", "--url", url, harness.WriteInput(t, "leavers.csv", "id\n"+strings.Join(ids, "\n")))
+	}
+	many := formatEach("u%d", 2500)
+	s.run("import", "--segment", "news", "--expires-in", "30d", harness.WriteInput(t, "list.csv", "id\n"+strings.Join(many, "\n"))).Want(t, 0, "")
+	postgres.Execute(t, s.database, `ALTER TABLE users ADD CONSTRAINT allowed CHECK (segment <> 'refused')`)
+	s.put("refused", "30d", "bob")
+	s.putExpired("ann", "cars", "golf", "news")
+	s.putExpired("stays", "cars")
+	s.awaitCopy()
+	got := erase(s.Nodes[0].Base, append(many, "ann", "bob", "typo")...)
+	wantText(t, got.Stdout, `"memberships":2501,"withoutMemberships":2,.*"deletedRows":2504}`)
+	wantText(t, got.Stderr, `1 of them had no membership, such as \["typo"\].*deleted 2504 rows`)
+	erase(s.Nodes[0].Base, "ann").Want(t, 0, `"deletedRows":0}`)
+
+	// A copy that is stuck neither holds up the erasure, nor gives a count that is too low.
+	s.stall("true")
+	s.put("news", "30d", "cy")
+	got = erase(s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if node.ServeHTTP(w, r); r.Method == http.MethodDelete {
+			s.stall("false")
+		}
+	}), "cy")
+	got.Want(t, 0, "the deleted rows are not counted")
+	wantText(t, got.Stdout, `"memberships":1,.*"postgres":"deleted","purgedBy":"[^"]*"}`)
+}
+
 func TestErasureOfManyOutlastsItsLeader(t *testing.T) {
 	harness.ParallelHeavy(t)
 	database, want := postgres.NewDatabase(t), workload.Model{}

@@ -13,13 +13,16 @@ import (
 type Remains struct {
 	Stage    Stage    `json:"stage"`
 	IDs      []string `json:"remaining,omitempty"` // of the users with rows in users or quarantine; only with Copied
+	Rows     *int64   `json:"rows,omitempty"`      // how many of those rows there are; only with Copied
 	PurgedBy int64    `json:"purgedBy,omitempty"`  // when their IDs will have left all files, in Unix seconds; 0: not known yet
 }
 
 const (
 	sqlRemaining = `
-SELECT convert_to(id, 'UTF8') FROM users WHERE id = ANY ($1::text[])
-UNION SELECT id FROM quarantine WHERE id = ANY ($2::bytea[])`
+SELECT id, count(*) FROM (
+    SELECT convert_to(id, 'UTF8') AS id FROM users WHERE id = ANY ($1::text[])
+    UNION ALL SELECT id FROM quarantine WHERE id = ANY ($2::bytea[])
+) AS found GROUP BY id`
 
 	// A user who has left a draft is noted there until the scrub has removed both the member and the note.
 	sqlAwaitsScrub = `
@@ -46,11 +49,15 @@ func (db *Database) Remains(ctx context.Context, ids [][]byte) (Remains, error) 
 		return Remains{Stage: Changing}, err
 	}
 	rows, _ := tx.Query(ctx, sqlRemaining, pgx.QueryExecModeExec, names, ids) // the rows have the error too
-	remaining, err := pgx.CollectRows(rows, func(row pgx.CollectableRow) (string, error) {
-		id, err := pgx.RowTo[[]byte](row)
-		return string(id), err
+	found := Remains{Stage: Copied, Rows: new(int64)}
+	var id []byte
+	var count int64
+	_, err = pgx.ForEachRow(rows, []any{&id, &count}, func() error {
+		found.IDs = append(found.IDs, string(id))
+		*found.Rows += count
+		return nil
 	})
-	return Remains{Stage: Copied, IDs: remaining}, err
+	return found, err
 }
 
 // storable returns the IDs that the database's encoding has. The others have no rows, and would fail a statement.

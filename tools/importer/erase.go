@@ -15,7 +15,7 @@ import (
 )
 
 // EraseOptions says which users [Erase] erases. Of the Options, Erase uses URL, As, From, File, Refused, DryRun and Out.
-// With WaitForCopy, it also checks PostgreSQL for rows of the users. From gives only IDs: see [source.File.IDsOnly].
+// With WaitForCopy, it also counts the users' rows in PostgreSQL, and checks that they are gone. From gives only IDs: see [source.File.IDsOnly].
 type EraseOptions struct {
 	Options
 	Suppress time.Duration // or [client.Forever]; 0: the users may be added again
@@ -26,11 +26,13 @@ type eraser struct {
 	*importer
 	suppress time.Duration
 	users    *userSet
+	rows     *rowCounter // nil unless the command waits for PostgreSQL
 
 	mu      sync.Mutex // for the requests that are under way
 	receipt Receipt
 	version client.Version
-	absent  []string // the first users without a membership
+	unknown int64    // users without a membership, and without a row as far as is known
+	absent  []string // the first of them
 	remain  []string // the first with rows in PostgreSQL
 	opted   string   // a title that an audience excludes, and that has lost a member
 }
@@ -83,6 +85,9 @@ func (e *eraser) eraseAll(ctx context.Context) error {
 	if err := firstAnswer(ctx, e.headcount, firstAnswerMax); err != nil {
 		return err
 	}
+	if e.o.WaitForCopy {
+		e.rows = newRowCounter(ctx, e.headcount)
+	}
 	began := time.Now()
 	e.show(display.NewBar(e.o.Out, "erasing", e.read), nil)
 	err := e.users.eachBatch(ctx, e.eraseBatch)
@@ -100,6 +105,10 @@ func (e *eraser) eraseAll(ctx context.Context) error {
 }
 
 func (e *eraser) eraseBatch(ctx context.Context, ids []string) error {
+	var hadRows map[string]bool
+	if e.rows != nil {
+		hadRows = e.rows.add(ctx, ids)
+	}
 	erasures, version, err := e.headcount.EraseAll(ctx, ids, e.suppress)
 	if err != nil {
 		return err
@@ -110,7 +119,7 @@ func (e *eraser) eraseBatch(ctx context.Context, ids []string) error {
 	defer e.mu.Unlock()
 	e.version = e.version.Merge(version)
 	for i, erasure := range erasures {
-		e.count(ids[i], erasure)
+		e.count(ids[i], erasure, hadRows[ids[i]])
 	}
 	return nil
 }
@@ -134,6 +143,11 @@ func (e *eraser) awaitRows(ctx context.Context) error {
 			"or PostgreSQL refuses to delete their rows, which headcount status shows", display.Counted(e.receipt.Remaining, "user"), e.remain)
 	case e.receipt.Postgres == RowsGone:
 		e.say("PostgreSQL has no membership of these users any more (waited %s)", time.Since(began).Round(time.Millisecond))
+		if e.receipt.DeletedRows = e.rows.total(); e.receipt.DeletedRows != nil {
+			e.say("it has deleted %s, including any that had expired", display.Counted(*e.receipt.DeletedRows, "row"))
+		} else {
+			e.say("the deleted rows are not counted, because PostgreSQL could not be searched in time before the erasure, or a node is of release 0.7.0")
+		}
 	}
 	e.say("their IDs will be purged from the nodes' disks by %s", e.receipt.PurgedBy.Format(time.RFC3339))
 	return nil

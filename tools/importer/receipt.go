@@ -27,6 +27,9 @@ type Receipt struct {
 	Postgres  Rows      `json:"postgres"`
 	Remaining int64     `json:"remaining,omitempty"` // users with rows
 	PurgedBy  time.Time `json:"purgedBy,omitzero"`   // see cluster.purge_within; only with RowsGone and RowsOff
+
+	// DeletedRows includes expired rows and quarantined writes. It is nil unless Postgres is RowsGone and the rows could be counted.
+	DeletedRows *int64 `json:"deletedRows,omitempty"`
 }
 
 // Rows describes the rows that PostgreSQL still has for erased users.
@@ -54,7 +57,7 @@ func suppressionText(d time.Duration) string {
 }
 
 // count adds one user to the receipt. The caller holds mu.
-func (e *eraser) count(id string, erasure client.Erasure) {
+func (e *eraser) count(id string, erasure client.Erasure, hadRows bool) {
 	r := &e.receipt
 	r.Users++
 	switch {
@@ -64,7 +67,10 @@ func (e *eraser) count(id string, erasure client.Erasure) {
 		r.Memberships += *erasure.Memberships
 	default:
 		r.WithoutMemberships++
-		e.absent = appendShown(e.absent, id)
+		if !hadRows {
+			e.unknown++
+			e.absent = appendShown(e.absent, id)
+		}
 	}
 	if erasure.OptedOutUntil != 0 {
 		r.OptedOut++
@@ -104,8 +110,8 @@ func (e *eraser) tellErased(took time.Duration) {
 	if r.OptedOut > 0 && e.suppress != client.Forever {
 		e.say("%d of them had a membership in a protected segment: each is suppressed at least until that would have expired", r.OptedOut)
 	}
-	if r.WithoutMemberships > 0 {
-		e.say("warning: %d of them had no membership, such as %q: unless they were erased or had expired before, check the spelling and the case", r.WithoutMemberships, e.absent)
+	if e.unknown > 0 {
+		e.say("warning: %d of them had no membership, such as %q: unless they were erased or had expired before, check the spelling and the case", e.unknown, e.absent)
 	}
 	if r.Uncounted > 0 {
 		e.say("the memberships of %d of them are not counted, because requests were repeated after a failure", r.Uncounted)
