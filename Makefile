@@ -86,7 +86,7 @@ test: deps ## the quick tests, with real processes, kills, PostgreSQL and the tu
 # For .ci/run, which knows from the results of test what is left of the unit tests. node takes longest, so it begins first.
 test-long: export HEADCOUNT_FSM_SEQUENCES = 500
 test-long: deps
-	$(OPTIONAL)@scripts/deps.sh pgbouncer prometheus curl python pip node
+	$(OPTIONAL)@scripts/deps.sh pgbouncer prometheus curl jq python pip node
 	$(OPTIONAL)@scripts/deps.sh minio
 	left=$$(scripts/test-results.sh marked long) && $(GOTEST) -count=1 -p 3 -timeout 20m ./node $$left
 	@scripts/deps.sh compiler
@@ -104,7 +104,7 @@ test-all: test-programs ## all tests, with default.pgo; also those with proxies,
 	$(GO) test -count=1 -timeout 60m ./systemtest
 
 test-programs: deps ## install all programs that tests use
-	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl python pip servers ext4 faketime strace node
+	$(OPTIONAL)@scripts/deps.sh pgbouncer nginx haproxy syslog-ng prometheus chromium curl jq python pip servers ext4 faketime strace node
 	$(OPTIONAL)@scripts/deps.sh redis redis-clients
 	$(OPTIONAL)@scripts/deps.sh etcd
 	$(OPTIONAL)@scripts/deps.sh minio

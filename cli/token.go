@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -63,11 +64,18 @@ func tokenCommand() *cobra.Command {
 }
 
 func tokenShowCommand() *cobra.Command {
-	return ask("show", "print the name, the roles and the prefix of HEADCOUNT_TOKEN, as a node knows them", client.Options{},
+	var asJSON bool
+	c := ask("show", "print the name, the roles and the prefix of HEADCOUNT_TOKEN, as a node knows them", client.Options{},
 		func(ctx context.Context, headcount *client.Client, _ []string) (any, error) {
 			t, err := headcount.TokenInfo(ctx)
+			if asJSON {
+				text, _ := json.Marshal(t) // strings and numbers cannot fail
+				return string(text), err
+			}
 			return aligned([]string{"NAME\tROLES\tPREFIX", cmp.Or(t.Name, "-") + "\t" + strings.Join(t.Roles, ",") + "\t" + cmp.Or(t.Prefix, "-")}), err
 		})
+	c.Flags().BoolVar(&asJSON, "json", false, "print JSON, which for a token that may write also has the protected segments")
+	return c
 }
 
 // hasTokenNamed reports whether a file of tokens, if there is one, has that name.

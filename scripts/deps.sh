@@ -2,7 +2,7 @@
 # Installs the named programs, which the Go toolchain does not provide, if they are missing.
 #
 #   scripts/deps.sh [postgresql] [compiler] [redis] [etcd] [pgbouncer] [nginx] [haproxy] [syslog-ng] [prometheus] [chromium] [curl] [node] [python] [pip] [mypy] [ext4] [faketime] [strace] [minio]
-#                   [servers] [redis-clients] [pyflakes]
+#                   [servers] [redis-clients] [pyflakes] [jq]
 #
 #   postgresql  PostgreSQL's server programs: for `headcount dev` and the tests
 #   compiler    a C compiler: for the race detector
@@ -14,6 +14,7 @@
 #   prometheus  Prometheus and promtool: to test the metrics, alerts and dashboard
 #   chromium    to test the console
 #   curl        to run the lines that the console and the tutorial offer
+#   jq          to run the recipes of the manual
 #   node        Node.js 26 with npm: to run its client and to check types. It is only checked for, because Debian's is older
 #   python      to run its client
 #   pip         Debian's pip and setuptools: to install the Python client without a network
@@ -167,6 +168,7 @@ for wanted in "$@"; do
     prometheus) install_program Prometheus prometheus prometheus ;;
     chromium) command -v chromium >/dev/null || apt_install Chromium chromium ;;
     curl) command -v curl >/dev/null || apt_install curl curl ;;
+    jq) command -v jq >/dev/null || apt_install jq jq ;;
     node) check_node ;;
     python) command -v python3 >/dev/null || apt_install Python python3 ;;
     pip) /usr/bin/python3 -c 'import setuptools, wheel, pip' 2>/dev/null || apt_install pip python3-pip python3-setuptools python3-wheel ;;
@@ -178,6 +180,6 @@ for wanted in "$@"; do
     faketime) compgen -G '/usr/lib/*/faketime/libfaketime.so.1' >/dev/null || apt_install libfaketime libfaketime ;;
     strace) command -v strace >/dev/null || apt_install strace strace ;;
     minio) install_minio ;;
-    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, node, python, pip, mypy, pyflakes, servers, redis-clients, ext4, faketime, strace or minio" ;;
+    *) give_up "unknown dependency \"$wanted\": use postgresql, compiler, redis, etcd, pgbouncer, nginx, haproxy, syslog-ng, prometheus, chromium, curl, jq, node, python, pip, mypy, pyflakes, servers, redis-clients, ext4, faketime, strace or minio" ;;
   esac
 done
