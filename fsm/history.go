@@ -1,6 +1,10 @@
 package fsm
 
-import "slices"
+import (
+	"slices"
+	"sort"
+	"strings"
+)
 
 // HistoryPoint holds the count of every segment at one tick. It is immutable.
 type HistoryPoint struct {
@@ -57,6 +61,16 @@ func (m *Machine) History() []HistoryPoint {
 		points[i] = m.mu.state.history[i].HistoryPoint
 	}
 	return points
+}
+
+// HistoryRange returns some of the counts at the tick scheduled for at (Unix seconds): those of the first limit titles that begin
+// with prefix and sort behind after. kept is false if the history does not have that tick. The slices belong to the machine: do not
+// modify them.
+func (m *Machine) HistoryRange(at int64, prefix, after string, limit int) (titles []string, counts []int64, kept bool) {
+	p, kept := m.historyPoint(at)
+	first := sort.Search(len(p.Titles), func(i int) bool { return p.Titles[i] >= prefix && p.Titles[i] > after })
+	end := first + sort.Search(min(len(p.Titles)-first, limit), func(i int) bool { return !strings.HasPrefix(p.Titles[first+i], prefix) })
+	return p.Titles[first:end:end], p.Counts[first:end:end], kept
 }
 
 // HistoryBytes estimates how many bytes the history takes in a snapshot, where each point repeats its titles.

@@ -18,6 +18,7 @@ import (
 	"headcount/cluster"
 	"headcount/fsm"
 	"headcount/internal/listing"
+	"headcount/internal/timeparse"
 	"headcount/node/internal/peers"
 	"headcount/transport"
 )
@@ -71,7 +72,7 @@ func newListingRun(c *testCluster) *listingRun {
 func (l *listingRun) writeSome() { l.write(time.Now().Unix()+1800, 14*24) }
 
 func (l *listingRun) nextTick() int64 {
-	return slices.Max(append([]int64{l.anyNode().clock.Now()}, l.ticks...)) + 1
+	return slices.Max(append([]int64{l.anyNode().clock.Now()}, l.ticks...)) + 2 // leaves an instant between two ticks
 }
 
 func (l *listingRun) tickAll(shards int) {
@@ -92,7 +93,10 @@ func (l *listingRun) anyQuery() listing.Query {
 		Order:  listing.Order{Key: listing.Key(pick("users", "title", "change", "expiring", "match")), Descending: l.rand.IntN(2) == 0},
 		Offset: l.rand.IntN(3), Limit: 1 + l.rand.IntN(8), Detail: listing.Detail(l.rand.IntN(3)),
 	}
-	if q.Order.Key.IsFigure() {
+	if len(l.ticks) > 0 && l.rand.IntN(2) == 0 {
+		q.Since = l.ticks[l.rand.IntN(len(l.ticks))] + l.rand.Int64N(2)
+	}
+	if q.Order.Key.IsFigure() || q.Since != 0 {
 		q.Detail = max(q.Detail, listing.Figures)
 	}
 	return q
@@ -106,9 +110,17 @@ func (l *listingRun) page(q listing.Query, expiringBy int64) listing.Page {
 		page.Ticks, page.ExpiringBy = l.ticks[first:], expiringBy
 	}
 	search := strings.ToLower(q.Search)
-	for _, title := range slices.Sorted(maps.Keys(l.sets)) {
+	var earlier map[string]int64
+	for i, at := range l.ticks {
+		if at <= q.Since {
+			page.Since, earlier = at, l.history[i]
+		}
+	}
+	titles := slices.AppendSeq(slices.Collect(maps.Keys(l.sets)), maps.Keys(earlier))
+	slices.Sort(titles)
+	for _, title := range slices.Compact(titles) {
 		row := listing.Row{Title: title, UsersCount: int64(len(l.sets[title]))}
-		if row.UsersCount == 0 || !strings.HasPrefix(title, q.Prefix) {
+		if row.UsersCount == 0 && earlier[title] == 0 || !strings.HasPrefix(title, q.Prefix) {
 			continue
 		}
 		if page.Total++; !strings.Contains(strings.ToLower(title), search) {
@@ -121,6 +133,9 @@ func (l *listingRun) page(q listing.Query, expiringBy int64) listing.Page {
 					row.Trend = append(row.Trend, counts[title])
 				}
 			}
+		}
+		if q.Since != 0 {
+			row.Change = row.UsersCount - earlier[title]
 		}
 		page.Rows = append(page.Rows, row)
 	}
@@ -173,6 +188,7 @@ func (l *listingRun) compareAll() {
 				l.t.Fatal(difference)
 			}
 		}
+		l.compareHistory(n, l.anyQuery().Prefix, l.anyQuery().Since, cmp.Or(l.anyQuery().Since, timeparse.Max))
 	}
 }
 

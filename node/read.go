@@ -27,6 +27,10 @@ type (
 	CountsView = read.CountsView
 	// Point is the UsersCount of a segment At an instant. CountedAt is when a tick that was late was counted.
 	Point = read.Point
+	// TickCounts has the Titles and Counts of some segments At one tick, and CountedAt as a [Point] does.
+	TickCounts = read.TickCounts
+	// HistoryParts returns the next part of a history, which may be empty, and whether more follow.
+	HistoryParts = read.HistoryParts
 	// Overlap has the counts of some Segments, and those of their Intersection and their Union.
 	Overlap = read.Overlap
 	// Audience is the UsersCount of an expression, its titles that are Empty, and the Segments of a ranking.
@@ -49,7 +53,8 @@ func (n *Node) CountAtOnce(title []byte) (int64, error) { return n.reader.CountA
 // ListSegments returns a page of the segments that have members.
 //
 // Which segments match, and their counts, come from this node's memory. The figures take a replica of every shard. If the
-// figures cannot be read, the page has the counts alone and says why.
+// figures cannot be read, the page has the counts alone and says why. With [listing.Query.Since] that is an error instead, and
+// a history that does not reach back so far is a *Refused.
 func (n *Node) ListSegments(ctx context.Context, r Read, q listing.Query) (listing.Page, error) {
 	return n.reader.ListSegments(ctx, r, q)
 }
@@ -69,6 +74,13 @@ func (n *Node) Users(ctx context.Context, r Read, ids [][]byte, prefix string) (
 // oldest first. It leaves out a tick that not all shards have.
 func (n *Node) History(r Read, title []byte, from, to int64) ([]Point, error) {
 	return n.reader.History(r, title, from, to)
+}
+
+// AllHistory returns the recorded counts of the segments whose titles begin with prefix, at the ticks that [Node.History] would give
+// now. They are sorted by tick and title, and include neither drafts nor counts of 0. The node holds only the part that is being read,
+// so a part fails if one of its ticks has meanwhile left the history.
+func (n *Node) AllHistory(r Read, prefix string, from, to int64) (HistoryParts, error) {
+	return n.reader.AllHistory(r, prefix, from, to)
 }
 
 // CountsAt returns the number of memberships of every segment that will still be live at the instant at (Unix seconds) if

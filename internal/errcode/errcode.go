@@ -15,6 +15,7 @@ const (
 	ListIncomplete     Code = "list-incomplete"      // the list may lack members, and would be served to a caller who accepts that
 	ResyncNeeded       Code = "resync-needed"        // the cluster may lack writes that PostgreSQL has, and waits for an operator
 	DropsHistory       Code = "drops-history"        // the setting would cost points of the history, and is changed for a caller who accepts that
+	HistoryTooShort    Code = "history-too-short"    // the history has no tick at or before the time that a change is to count from
 )
 
 // The codes of rejected records.

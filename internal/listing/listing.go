@@ -18,6 +18,10 @@ type Query struct {
 	Offset int
 	Limit  int // >= 1
 	Detail Detail
+
+	// Since, unless it is 0, has the changes count from the last tick at or before that instant (Unix seconds). The list then
+	// includes the segments that had members at that tick and have none now, and leaves out drafts. Detail must not be Counts.
+	Since int64
 }
 
 // Detail says what the rows of a page have beside their titles.
@@ -41,18 +45,24 @@ type Page struct {
 	Ticks      []int64 // the ticks that the figures refer to, oldest first; none before the first tick
 	LateTicks  []int64 // those of Ticks that were counted late
 	ExpiringBy int64
+
+	Since          int64 // the tick that [Query.Since] has chosen, or 0
+	SinceCountedAt int64 // when that tick was counted, if it was late
 }
 
 // Row is one segment.
 type Row struct {
 	Title      string
 	UsersCount int64
-	Change     int64   // since the last of the page's ticks; 0 without any
+	Change     int64   // since the page's Since, or else the last of its ticks; 0 without any
 	Expiring   int64   // how many of UsersCount end by the page's ExpiringBy
 	Trend      []int64 // the counts at the page's ticks
 }
 
 // ChangeIsSinceLateTick reports whether the rows' changes refer to a tick that was counted late.
 func (p Page) ChangeIsSinceLateTick() bool {
+	if p.Since != 0 {
+		return p.SinceCountedAt != 0
+	}
 	return len(p.LateTicks) > 0 && p.LateTicks[len(p.LateTicks)-1] == p.Ticks[len(p.Ticks)-1]
 }

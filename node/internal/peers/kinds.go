@@ -56,8 +56,9 @@ const (
 	KindPending  transport.Kind = 129 // a query: how many writes to those segments a snapshot of PostgreSQL lacks
 	KindUpload   transport.Kind = 130 // a query: what the shard knows of an upload
 
-	KindHurryCopy transport.Kind = 131 // a list waits for PostgreSQL; to the shard's leader
-	KindExpiries  transport.Kind = 132 // a query: until when each of these users is in one segment
+	KindHurryCopy   transport.Kind = 131 // a list waits for PostgreSQL; to the shard's leader
+	KindExpiries    transport.Kind = 132 // a query: until when each of these users is in one segment
+	KindHistoryPart transport.Kind = 133 // a query: some rows of the history of all segments
 )
 
 // Handle registers the handler for a kind of request. Requests are refused until the cluster group is open.

@@ -63,9 +63,11 @@ type figuresReader struct {
 	least  floor
 	now    int64
 	ticks  []int64 // the last that all shards have, as in [Reader.History]
+
+	earlier map[string]int64 // the counts that changes refer to; nil: those of the last tick
 }
 
-func (rd *Reader) newFiguresReader(ctx context.Context, least floor) (*figuresReader, error) {
+func (rd *Reader) newFiguresReader(ctx context.Context, least floor, earlier map[string]int64) (*figuresReader, error) {
 	ticks, err := outOfFlux(ctx, rd, func() (common []int64, err error) {
 		first := true
 		err = ticksQuery.askAll(ctx, rd.core(), least, struct{}{}, func(kept []int64) {
@@ -80,7 +82,7 @@ func (rd *Reader) newFiguresReader(ctx context.Context, least floor) (*figuresRe
 		})
 		return common, err
 	})
-	return &figuresReader{rd, least, rd.Clock.Now(), lastOf(ticks, listing.TrendTicks)}, err
+	return &figuresReader{rd, least, rd.Clock.Now(), lastOf(ticks, listing.TrendTicks), earlier}, err
 }
 
 // lateTicks returns those of the reader's ticks that any shard has counted late.
@@ -149,6 +151,9 @@ func (f *figuresReader) fill(ctx context.Context, rows []listing.Row, needed nee
 			if row.Change = row.UsersCount - counts[i]; needed.ticks > 1 {
 				row.Trend = append(row.Trend, counts[i])
 			}
+		}
+		if f.earlier != nil {
+			row.Change = row.UsersCount - f.earlier[row.Title]
 		}
 	}
 	return nil

@@ -15,15 +15,20 @@ import (
 // would be a count that never was.
 func (rd *Reader) History(r Freshness, title []byte, from, to int64) ([]Point, error) {
 	return fresh(rd, r, func(c *core, least floor) ([]Point, error) {
-		var shards [][]fsm.HistoryCount
-		err := historyQuery.askAll(context.Background(), c, least, period{title, from, to}, func(counts []fsm.HistoryCount) { shards = append(shards, counts) }, string(title))
-		if err != nil {
-			return nil, err
-		}
-		return sumHistory(shards), nil
+		return c.history(context.Background(), least, period{title, from, to})
 	})
 }
 
+func (c *core) history(ctx context.Context, least floor, q period) ([]Point, error) {
+	var shards [][]fsm.HistoryCount
+	err := historyQuery.askAll(ctx, c, least, q, func(counts []fsm.HistoryCount) { shards = append(shards, counts) }, string(q.Title))
+	if err != nil {
+		return nil, err
+	}
+	return sumHistory(shards), nil
+}
+
+// period without a Title asks only for the ticks.
 type period struct {
 	Title    []byte
 	From, To int64

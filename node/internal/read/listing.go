@@ -9,6 +9,7 @@ import (
 
 	"headcount/internal/draft"
 	"headcount/internal/listing"
+	"headcount/node/internal/fault"
 )
 
 const (
@@ -39,10 +40,14 @@ func (rd *Reader) ListSegments(ctx context.Context, r Freshness, q listing.Query
 	if q.Detail == listing.Counts {
 		return countsPage(all, q), nil
 	}
-	page, err := rd.figuresPage(ctx, least, all, q)
+	if q.Since != 0 {
+		page, err := rd.pageSince(ctx, least, all, q)
+		return page, inTime(err)
+	}
+	page, err := rd.figuresPage(ctx, least, all, nil, q)
 	if err != nil {
 		page = countsPage(all, q)
-		page.Missing = whyNoFigures(err)
+		page.Missing = inTime(err).Error()
 	}
 	return page, nil
 }
@@ -77,8 +82,9 @@ func countsPage(all []SegmentCount, q listing.Query) listing.Page {
 	return page
 }
 
-func (rd *Reader) figuresPage(ctx context.Context, least floor, all []SegmentCount, q listing.Query) (page listing.Page, _ error) {
-	reader, err := rd.newFiguresReader(ctx, least)
+// figuresPage takes the changes since the earlier counts, or since the last tick if those are nil.
+func (rd *Reader) figuresPage(ctx context.Context, least floor, all []SegmentCount, earlier map[string]int64, q listing.Query) (page listing.Page, _ error) {
+	reader, err := rd.newFiguresReader(ctx, least, earlier)
 	if err != nil {
 		return page, err
 	}
@@ -127,9 +133,13 @@ func (f *figuresReader) selectPage(ctx context.Context, all []SegmentCount, q li
 	return page, err
 }
 
-func whyNoFigures(err error) string {
-	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Sprintf("the shards did not answer within %v: ask again, and see /cluster", listingTimeout)
+// inTime turns the end of a context with the listingTimeout into a *Behind, and returns other errors as they are.
+func inTime(err error) error {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return &fault.Behind{Reason: fmt.Sprintf("the shards did not answer within %v: ask again, and see /cluster", listingTimeout)}
+	case errors.Is(err, context.Canceled):
+		return &fault.Behind{Reason: "the read was given up, because its client has left or this node is stopping: ask another node"}
 	}
-	return err.Error()
+	return err
 }

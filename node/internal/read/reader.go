@@ -1,5 +1,5 @@
-// Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go), lookup.go,
-// history.go, forecast.go, overlap.go, audience.go, saved.go, members.go (with members_check.go and holdings.go), census.go
+// Package read answers a node's reads. Each question has a file: counts.go, listing.go (with figures.go and since.go), lookup.go,
+// history.go, history_all.go, forecast.go, overlap.go, audience.go, saved.go, members.go (with members_check.go and holdings.go), census.go
 // and backup.go. Counts come from this node's memory; all others are a [query] to a replica of each shard.
 // A question takes these steps, and only overlaps and audiences the second:
 //
@@ -114,6 +114,7 @@ func (rd *Reader) Handlers() map[transport.Kind]transport.Handler {
 		peers.KindPending:      pendingQuery.handler(rd),
 		peers.KindUpload:       uploadQuery.handler(rd),
 		peers.KindCensus:       censusQuery.handler(rd),
+		peers.KindHistoryPart:  historyPartQuery.handler(rd),
 		peers.KindSavedHistory: savedHistoryQuery.handler(rd),
 	}
 	for kind, handler := range handlers {

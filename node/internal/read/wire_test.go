@@ -41,7 +41,7 @@ func (query[Q, A]) testReply(t *testing.T)   { wantRandomUnchanged[queryReply[A]
 func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
 	for _, k := range []interface{ testRequest(*testing.T) }{
 		userQuery, usersQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, freezeQuery,
-		passQuery, holdingsQuery, expiriesQuery, uploadQuery, censusQuery, savedHistoryQuery,
+		passQuery, holdingsQuery, expiriesQuery, uploadQuery, censusQuery, savedHistoryQuery, historyPartQuery,
 	} {
 		k.testRequest(t)
 	}
@@ -61,6 +61,7 @@ func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
 	wantUnchanged(t, pendingOf{progress, 1, []string{"a"}, 2})
 	wantUnchanged(t, []censusOf{{Cursors: nil}, {Cursors: []uint64{}}})
 	wantUnchanged(t, queryReply[userRows]{Answer: userRows{nil, {{Expiry: 5}, {Segment: "ä", Expiry: fsm.Never}}, nil, {{Segment: "b", Expiry: 1}}}})
+	wantUnchanged(t, queryReply[historyPart]{Answer: historyPart{{[]string{"a", "ä"}, []int64{1, 1 << 40}}, {[]string{}, []int64{}}}})
 }
 
 func TestDamagedPackedMessagesAreErrors(t *testing.T) {
@@ -68,6 +69,7 @@ func TestDamagedPackedMessagesAreErrors(t *testing.T) {
 		{audienceText{Expr: "NOT a"}, new(audienceOf)},
 		{[]byte{1, 1, 1, 9, 'a'}, new(userRows)},
 		{[]byte{0xff, 0xff, 0xff, 0x7f, 0}, new(userRows)},
+		{[]byte{1, 2, 1, 'a', 1}, new(historyPart)},
 	} {
 		encoded, err := marshalPack(test.sent)
 		if err != nil || unmarshalPack(encoded, test.into) == nil {
