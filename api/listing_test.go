@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"headcount/internal/errcode"
 	"headcount/internal/listing"
 	"headcount/node"
 )
@@ -28,6 +29,15 @@ func (t *town) ListSegments(_ context.Context, r node.Read, q listing.Query) (li
 			}
 		}
 	}
+	var earlier map[string]int64
+	for _, tick := range t.mu.ticks {
+		if tick.at <= q.Since {
+			page.Since, page.SinceCountedAt, earlier = tick.at, tick.countedAt, tick.counts
+		}
+	}
+	if q.Since != 0 && page.Since == 0 {
+		return page, &node.Refused{Code: errcode.HistoryTooShort, Reason: "the history does not reach back so far"}
+	}
 	selection, left := listing.NewSelection(q), t.countsAt(page.ExpiringBy)
 	for title, users := range t.mu.counts {
 		if !strings.HasPrefix(title, q.Prefix) {
@@ -39,6 +49,9 @@ func (t *town) ListSegments(_ context.Context, r node.Read, q listing.Query) (li
 		row := listing.Row{Title: title, UsersCount: users, Expiring: users - left[title]}
 		for _, tick := range t.mu.ticks {
 			row.Trend, row.Change = append(row.Trend, tick.counts[title]), users-tick.counts[title]
+		}
+		if q.Since != 0 {
+			row.Change = users - earlier[title]
 		}
 		page.Matches++
 		selection.Add(row)
@@ -82,12 +95,28 @@ func TestTheListOfSegments(t *testing.T) {
 
 		{late, "ads", "format=csv", header + "\"ads-Sports\",3,3,1,change since a late tick\r\n"},
 		{late, "read", "search=nothing", `{"total":3,"matches":0,"sort":"users","order":"desc","ticks":[100,200],"lateTicks":[200],"expiringBy":1760604800,"segments":[]}`},
+
+		{old, "ads", "since=199", `{"total":1,"matches":1,"prefix":"ads-","sort":"users","order":"desc","ticks":[100,200],"expiringBy":1760604800,"since":100,"segments":[` +
+			`{"title":"ads-Sports","usersCount":3,"trend":[0,1],"change":3,"expiring":1}]}`},
+		{late, "read", "since=200&search=nothing", `{"total":3,"matches":0,"sort":"users","order":"desc","ticks":[100,200],"lateTicks":[200],"expiringBy":1760604800,"since":200,"sinceCountedAt":290,"segments":[]}`},
+		{late, "ads", "since=100&format=csv", header + "\"ads-Sports\",3,3,1,change since 1970-01-01T00:01:40Z\r\n"},
+		{late, "ads", "since=200&format=csv", header + "\"ads-Sports\",3,3,1,change since the late tick of 1970-01-01T00:03:20Z\r\n"},
 	} {
 		s := serve(t, c.town, Options{})
 		if got := s.do(t, "GET", "/segments?"+c.query, "", s.withTokens()[c.token]); got.status != 200 || got.body != c.want {
 			t.Errorf("%s:\n got %v\nwant %s", c.query, got, c.want)
 		}
 	}
+}
+
+func TestRefusalsOfAChangeSince(t *testing.T) {
+	town := newTown()
+	town.mu.ticks = []townTick{{at: 100}}
+	s := serve(t, town, Options{})
+	s.wants(t, "GET /segments?since=99", 409, `"code":"history-too-short"`)
+	s.wants(t, "GET /segments?since=0&format=csv", 409, `"code":"history-too-short"`)
+	s.wants(t, "GET /segments?since=100&figures=false", 400, "since needs the figures")
+	s.wants(t, "GET /segments?since=2099-01-01T00:00:00Z", 400, "since is in the future")
 }
 
 func TestAPageHasFiftySegmentsAndTheFileAll(t *testing.T) {

@@ -64,6 +64,7 @@ func servedRoutes() []route {
 		{method: "GET", pattern: "/segments/{title}/count", serve: (*exchange).getCount, role: access.Read, query: query.Read},
 		{method: "GET", pattern: "/segments/{title}/forecast", serve: (*exchange).getForecast, role: access.Read, query: query.Read | query.Until | query.Step},
 		{method: "GET", pattern: "/segments/{title}/history", serve: (*exchange).getHistory, role: access.Read, query: query.Read | query.From | query.To},
+		{method: "GET", pattern: "/history", serve: (*exchange).getAllHistory, role: access.Read, query: query.Read | query.From | query.To | query.Prefix | query.MemberFormat},
 		{method: "DELETE", pattern: "/segments/{title}", serve: (*exchange).deleteSegment, role: access.Write, audit: "empty"},
 		{method: "POST", pattern: "/segments/{title}/replace", serve: (*exchange).postReplace, role: access.Write, audit: "replace", body: true, query: query.Upload},
 		{method: "GET", pattern: "/audience/count", serve: (*exchange).getAudienceCount, role: access.Read, query: query.Read | query.At | query.Expression},

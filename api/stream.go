@@ -52,10 +52,11 @@ func (b *longBody) Read(p []byte) (int, error) {
 // pieceBytes is how much of a stream is sent at once. fasthttp would make a system call for every 4 KiB.
 const pieceBytes = 64 << 10
 
-// SupportsBodyWriteTo implements [fasthttp.BodyWriterTo]. Only a stream of which the node has few may take a buffer that is not counted.
+// SupportsBodyWriteTo implements [fasthttp.BodyWriterTo]. That takes a buffer which is not counted, so it is only for a stream of which
+// the node has few, or which is counted with several times as much.
 func (b *longBody) SupportsBodyWriteTo() bool {
 	_, isCounted := b.ReadCloser.(buffered)
-	return !isCounted
+	return !isCounted || b.bufferBytes() >= 4*pieceBytes
 }
 
 // WriteTo implements [fasthttp.BodyWriterTo].

@@ -1,6 +1,10 @@
 package api
 
 import (
+	"strings"
+
+	"github.com/valyala/fasthttp"
+
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
 	"headcount/api/internal/query"
@@ -34,6 +38,41 @@ func (x *exchange) getHistory() {
 		points, err := x.server.service.History(x.read, title, from, to)
 		x.replyPoints(title, points, err)
 	}
+}
+
+// getAllHistory streams the recorded counts of all segments, or of those with a prefix.
+func (x *exchange) getAllHistory() {
+	format, reason := x.asked.HistoryFormat()
+	if !x.mayList(true, reason) {
+		return
+	}
+	from, to, ok := x.period()
+	if !ok {
+		return
+	}
+	prefix := x.asked.Prefix
+	if strings.HasPrefix(x.who.Prefix, prefix) {
+		prefix = x.who.Prefix
+	} else if !strings.HasPrefix(prefix, x.who.Prefix) {
+		x.problem(problem.Forbidden, problem.ReasonPrefix(x.who))
+		return
+	}
+	if !x.takeSlot(false) {
+		return
+	}
+	parts, err := x.server.service.AllHistory(x.read, prefix, from, to)
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return
+	}
+	file, err := encode.NewHistoryFile(format, parts)
+	if err != nil {
+		x.failure(err, problem.Internal)
+		return
+	}
+	download := downloads[format]
+	x.ctx.Response.Header.Set(fasthttp.HeaderContentDisposition, encode.Attachment("history", download.extension))
+	x.replyStream(download.contentType, file)
 }
 
 // period returns the bounds of a history, or refuses the request.

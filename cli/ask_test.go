@@ -34,6 +34,11 @@ func TestAskTheCluster(t *testing.T) {
 		{"put u1", exitUsage, "SEGMENT is missing"},
 		{"put u1 sports --expires-in soon", exitUsage, "write it like 30d"},
 		{"put u1 sports --expires-at 2099-12-28", exitUsage, "has no offset"},
+		{"segments --since 2027-01-04T10:00", exitUsage, "has no offset"},
+		{"segments --since 7", exitUsage, "such as 7d"},
+		{"segments --since 7d --counts", exitUsage, "either --counts or --since"},
+		{"history sports --prefix s", exitUsage, "leave out the segment"},
+		{"history --format json", exitUsage, "say csv, spreadsheet or ndjson"},
 		{"put u1 sports --expires-in 1d --expires-at 2099-12-28", exitUsage, "not both"},
 		{"count --url 127.0.0.1", exitUsage, "is not a base URL"},
 	} {

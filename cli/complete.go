@@ -32,6 +32,7 @@ var choices = map[string]string{
 	"erase --escapes":      "mysql spark snowflake none",
 	"erase --from":         "csv xlsx parquet ndjson copy",
 	"export --format":      "csv ndjson",
+	"history --format":     "csv spreadsheet ndjson",
 	"import --date-order":  "dmy mdy",
 	"import --delimiter":   "tab",
 	"import --escapes":     "mysql spark snowflake none",

@@ -74,9 +74,13 @@ const (
 	ahead direction = 1
 )
 
-// instantFlag defines a flag for an instant, which may be given as a distance from now. An empty value is none.
+// instantFlag defines a flag for an instant, which may be given as a distance from now. An empty value is none. In the past,
+// a date alone is taken as its midnight in UTC.
 func instantFlag(c *cobra.Command, name, usage string, d direction, set func(client.UnixSeconds)) {
-	usage += ": such as 2027-12-28T13:20:00Z, Unix seconds, or 7d for a week " + map[direction]string{ago: "ago", ahead: "from now"}[d]
+	usage += ": such as 2027-12-28T13:20:00Z, " + map[direction]string{
+		ago:   "2027-12-28 for that day's start in UTC, Unix seconds, or 7d for a week ago",
+		ahead: "Unix seconds, or 7d for a week from now",
+	}[d]
 	c.Flags().Func(name, usage, func(text string) error {
 		if text == "" {
 			return nil
@@ -86,7 +90,11 @@ func instantFlag(c *cobra.Command, name, usage string, d direction, set func(cli
 			set(client.At(time.Now().Add(time.Duration(d) * length)))
 			return nil
 		}
-		at, err := timeparse.Parser{}.Parse(text)
+		var parser timeparse.Parser
+		if _, notDate := time.Parse(time.DateOnly, text); notDate == nil && d == ago {
+			parser.Zone = time.UTC
+		}
+		at, err := parser.Parse(text)
 		if errors.Is(err, timeparse.ErrLength) {
 			return fmt.Errorf("%w, or a length of time with its unit, such as 7d", err)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -68,6 +67,8 @@ func segmentsCommand() *cobra.Command {
 				return nil, err
 			case format != "" && (format != "csv" || r.asJSON):
 				return nil, wrongUsage("--format %q: give either --format csv or --json", format)
+			case q.Since != 0 && q.CountsOnly:
+				return nil, wrongUsage("--counts leaves out the change: give either --counts or --since")
 			case format != "":
 				file, err := r.headcount.DownloadSegments(ctx, q, r.options...)
 				if err != nil {
@@ -79,21 +80,27 @@ func segmentsCommand() *cobra.Command {
 			if page.FiguresMissing != "" {
 				warn(r.Command, "CHANGE and EXPIRING are not available: "+page.FiguresMissing)
 			}
-			if n := len(page.Ticks); n > 0 && slices.Contains(page.LateTicks, page.Ticks[n-1]) {
-				warn(r.Command, "CHANGE refers to the tick of "+showTime(page.Ticks[n-1])+", which was counted late")
+			change := "CHANGE"
+			if page.Since != 0 {
+				change += " SINCE " + showTime(page.Since)
+			}
+			if tick := lateTickOf(page); tick != 0 {
+				warn(r.Command, "CHANGE refers to the tick of "+showTime(tick)+", which was counted late")
 			}
 			if next := q.Offset + len(page.Segments); next < page.Matches {
 				r.PrintErrf("%s: %d more follow: give --offset %d, or a greater --limit\n", r.CommandPath(), page.Matches-next, next)
 			}
-			rows := []string{"SEGMENT\tUSERS\tCHANGE\tEXPIRING"}
+			rows := []string{"SEGMENT\tUSERS\t" + change + "\tEXPIRING"}
 			for _, s := range page.Segments {
 				rows = append(rows, fmt.Sprintf("%s\t%d\t%s\t%s", s.Title, s.UsersCount, figure("%+d", s.Change), figure("%d", s.Expiring)))
 			}
 			return aligned(rows), err
 		})
 	r.Long = r.Short + "\n\nCHANGE is how much the count has changed since it was last recorded in the history, which happens daily by default.\n" +
-		"EXPIRING is how many memberships expire within a week. A dash means that the number is not known."
-	r.Example = "  headcount segments --search sport --sort expiring\n  headcount segments --format csv > segments.csv"
+		"EXPIRING is how many memberships expire within a week. A dash means that the number is not known.\n\n" +
+		"With --since, CHANGE counts from the last record at or before that time, and segments that have ended since then are listed with 0 users.\n" +
+		"The command fails if the history does not reach back so far."
+	r.Example = "  headcount segments --search sport --sort expiring\n  headcount segments --since 7d --sort change\n  headcount segments --format csv > segments.csv"
 	f := r.Flags()
 	f.StringVar(&q.Search, "search", "", "print only the titles that contain this `text`, ignoring case")
 	f.StringVar(&q.Sort, "sort", "", "`column` to sort by: users, title, change or expiring, or match for the best matches of --search (default: users)")
@@ -102,7 +109,19 @@ func segmentsCommand() *cobra.Command {
 	f.IntVar(&q.Limit, "limit", 0, "print only this many segments: at most 1,000, except with --format csv (default: 50, or all with --format csv)")
 	f.BoolVar(&q.CountsOnly, "counts", false, "print only the counts, which is faster")
 	f.StringVar(&format, "format", "", "`csv`: write a file for spreadsheets")
+	instantFlag(r.Command, "since", "give the change since this `instant`", ago, func(at client.UnixSeconds) { q.Since = max(at, 1) })
 	return r.Command
+}
+
+// lateTickOf returns the tick that the changes of a page refer to if it was counted late, and otherwise 0.
+func lateTickOf(page client.SegmentPage) client.UnixSeconds {
+	if page.SinceCountedAt != 0 {
+		return page.Since
+	}
+	if n := len(page.Ticks); page.Since == 0 && n > 0 && slices.Contains(page.LateTicks, page.Ticks[n-1]) {
+		return page.Ticks[n-1]
+	}
+	return 0
 }
 
 // figure shows a number that may be unknown.
@@ -111,45 +130,6 @@ func figure[N int64 | uint64](format string, n *N) string {
 		return "-"
 	}
 	return fmt.Sprintf(format, *n)
-}
-
-func historyCommand() *cobra.Command {
-	return withPeriod(read("history SEGMENT", "print a segment's past counts, one for each tick (daily by default)",
-		func(ctx context.Context, r *reading, args []string) (any, error) {
-			history, err := r.headcount.History(ctx, args[0], r.options...)
-			return showTicks(history), err
-		}))
-}
-
-func showTicks(history client.Points) string {
-	rows := []string{"TICK\tUSERS"}
-	hasNotes := slices.ContainsFunc(history.Points, func(p client.Point) bool { return notesOf(p) != nil })
-	if hasNotes {
-		rows[0] += "\tNOTE"
-	}
-	for _, p := range history.Points {
-		row := fmt.Sprintf("%s\t%d", showTime(p.At), p.UsersCount)
-		if hasNotes {
-			row += "\t" + strings.Join(notesOf(p), "; ")
-		}
-		rows = append(rows, row)
-	}
-	return aligned(rows)
-}
-
-// notesOf returns what a reader of any history must know of a point.
-func notesOf(p client.Point) []string {
-	if p.CountedAt == 0 {
-		return nil
-	}
-	return []string{"late: counted at " + showTime(p.CountedAt)}
-}
-
-// withPeriod defines the flags of a history.
-func withPeriod(r *reading) *cobra.Command {
-	r.instantOption("from", "leave out the ticks before this `instant`", ago, client.From)
-	r.instantOption("to", "leave out the ticks after this `instant`", ago, client.To)
-	return r.Command
 }
 
 func forecastCommand() *cobra.Command {

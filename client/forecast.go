@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"strconv"
 	"time"
@@ -68,6 +69,15 @@ func (c *Client) Forecast(ctx context.Context, title string, options ...ReadOpti
 // History returns a segment's count at each tick that the cluster has kept. See [From] and [To].
 func (c *Client) History(ctx context.Context, title string, options ...ReadOption) (Points, error) {
 	return c.points(ctx, "history", title, options)
+}
+
+// DownloadHistory streams the history of all segments, with a line for each tick and each segment that had members then. See
+// [Prefix], [From] and [To]. The caller must close the file. Only a complete file ends with [io.EOF].
+func (c *Client) DownloadHistory(ctx context.Context, f Format, options ...ReadOption) (file io.ReadCloser, err error) {
+	r := request{doing: "read the history of the segments", method: http.MethodGet, path: "/history"}.with(options)
+	give(r.query, "format", string(f))
+	_, err = c.do(ctx, r, &file)
+	return file, err
 }
 
 func (c *Client) points(ctx context.Context, what, title string, options []ReadOption) (Points, error) {

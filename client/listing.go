@@ -15,6 +15,11 @@ type SegmentsQuery struct {
 	Offset     int    // how many matches to skip
 	Limit      int    // the most segments to list, up to 1,000 in a page; 0: 50 in a page, and all in a download
 	CountsOnly bool   // omit Trend, Change and Expiring, for which the node must ask other nodes
+
+	// Since, unless it is 0, has each Change count from the last tick at or before that instant, and adds the segments that had
+	// members then and have none now. If the history does not reach back so far, the error is a [*Problem] whose code is
+	// history-too-short.
+	Since UnixSeconds
 }
 
 // SegmentPage is one page of the list of segments.
@@ -27,13 +32,16 @@ type SegmentPage struct {
 	LateTicks      []UnixSeconds `json:"lateTicks,omitempty"` // those of Ticks that were counted late: see [Point]
 	ExpiringBy     UnixSeconds   `json:"expiringBy"`          // a week from now
 	FiguresMissing string        `json:"figuresMissing"`      // why there are only counts; the largest then come first unless Sort needs no figures
+
+	Since          UnixSeconds `json:"since,omitempty"`          // the tick that [SegmentsQuery.Since] has chosen, otherwise 0
+	SinceCountedAt UnixSeconds `json:"sinceCountedAt,omitempty"` // when that tick was counted, if it was late
 }
 
 // ListedSegment is a segment with its figures. A figure that is not known is nil.
 type ListedSegment struct {
 	SegmentCount
 	Trend    []uint64 `json:"trend"`    // the count at each of [SegmentPage.Ticks]
-	Change   *int64   `json:"change"`   // the change of the count since the last tick
+	Change   *int64   `json:"change"`   // the change of the count since the last tick, or since [SegmentPage.Since]
 	Expiring *uint64  `json:"expiring"` // the memberships that end by [SegmentPage.ExpiringBy]
 }
 
@@ -58,6 +66,7 @@ func (q SegmentsQuery) request(format string, options []ReadOption) request {
 	give(r.query, "order", q.Order)
 	give(r.query, "offset", q.Offset)
 	give(r.query, "limit", q.Limit)
+	give(r.query, "since", q.Since)
 	r.query.Set("figures", strconv.FormatBool(!q.CountsOnly))
 	return r
 }

@@ -53,7 +53,7 @@ func Limit(n int) ReadOption {
 	return func(r *request) { r.query.Set("limit", strconv.Itoa(n)) }
 }
 
-// Prefix makes [Client.Counts] return only the segments whose titles begin with text, sorted by title.
+// Prefix makes [Client.Counts] and [Client.DownloadHistory] return only the segments whose titles begin with text, sorted by title.
 func Prefix(text string) ReadOption {
 	return func(r *request) { r.query.Set("prefix", text) }
 }

@@ -60,6 +60,7 @@ func largestRequests() map[string][]largeRequest {
 		"GET /segments/overlap":               small("/segments/overlap?titles=vip,wide", ""),
 		"GET /segments/{title}/count":         small("/segments/vip/count", ""),
 		"GET /segments/{title}/forecast":      small("/segments/vip/forecast?step=1h", ""),
+		"GET /history":                        small("/history", ""), // [TestTheHistoryOfAllSegmentsStaysWithinTheReserve] has the ticks for a large one
 		"GET /segments/{title}/history":       small("/segments/vip/history", ""),
 		"DELETE /segments/{title}":            small("/segments/none", ""),
 		"POST /segments/{title}/replace":      small("/segments/none/replace", `{"with":"none"}`),

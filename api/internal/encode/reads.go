@@ -88,6 +88,12 @@ func Page(dst []byte, page listing.Page, prefix string) []byte {
 		}
 		dst = Number(dst, `,"expiringBy":`, page.ExpiringBy)
 	}
+	if page.Since != 0 {
+		dst = Number(dst, `,"since":`, page.Since)
+	}
+	if page.SinceCountedAt != 0 {
+		dst = Number(dst, `,"sinceCountedAt":`, page.SinceCountedAt)
+	}
 	dst = array(append(dst, `,"segments":`...), page.Rows, func(dst []byte, row listing.Row) []byte {
 		dst = Text(append(dst, `{"title":`...), row.Title)
 		dst = Number(dst, `,"usersCount":`, row.UsersCount)

@@ -17,6 +17,8 @@ const listingLimitDefault = 50
 const (
 	reasonListingLimit   = "limit must be a whole number from 1 to 1000: read further pages with offset, or all matches with format=csv"
 	reasonListingFigures = "sort=change and sort=expiring need the figures: leave out figures=false"
+	reasonSinceFigures   = "since needs the figures: leave out figures=false"
+	reasonSinceFuture    = "since is in the future: give a time in the past"
 )
 
 // askedListing is what the parameters of the list of segments say.
@@ -70,7 +72,7 @@ func (a *askedListing) parseParam(key string, value []byte) (param Params, reaso
 
 // Listing returns the page that is asked for, of the titles with a prefix. It fills in what was left out, and refuses
 // what does not go together.
-func (a *Asked) Listing(prefix string) (q listing.Query, reason string) {
+func (a *Asked) Listing(prefix string, now int64) (q listing.Query, reason string) {
 	q = listing.Query{Prefix: prefix, Search: a.search, Offset: a.offset, Limit: cmp.Or(a.Limit, listingLimitDefault), Detail: listing.Trends}
 	if q.Order, _ = listing.Natural(cmp.Or(a.sort, listing.ByUsers)); a.Has(Order) {
 		q.Order.Descending = a.descending
@@ -85,5 +87,25 @@ func (a *Asked) Listing(prefix string) (q listing.Query, reason string) {
 			return q, reasonListingFigures
 		}
 	}
+	switch {
+	case !a.Has(Since):
+	case q.Detail == listing.Counts:
+		return q, reasonSinceFigures
+	case IsPast(now, a.since):
+		return q, reasonSinceFuture
+	default:
+		q.Since = max(a.since, 1)
+	}
 	return q, ""
+}
+
+// HistoryFormat returns the format of the history of all segments.
+func (a *Asked) HistoryFormat() (format, reason string) {
+	switch {
+	case !a.Has(MemberFormat):
+		return "csv", ""
+	case a.memberFormat == "csv", a.memberFormat == "spreadsheet", a.memberFormat == "ndjson":
+		return a.memberFormat, ""
+	}
+	return "", "format must be csv, spreadsheet or ndjson"
 }

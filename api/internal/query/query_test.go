@@ -96,7 +96,7 @@ func checkAsked(t *testing.T, known Params, a Asked) {
 	if a.given&^known != 0 || a.Limit < 0 || a.Limit > limitMax || a.step < 0 || len(a.Titles) > overlapTitlesMax {
 		t.Fatalf("%b: %+v", known, a)
 	}
-	if q, reason := a.Listing(""); reason == "" {
+	if q, reason := a.Listing("", timeparse.Max); reason == "" {
 		_, known := listing.Natural(q.Order.Key)
 		if !known || q.Offset < 0 || q.Offset > listingAll || q.Limit < 1 || q.Detail == listing.Trends && q.Limit > listing.TrendRowsMax {
 			t.Fatalf("%+v", q)
