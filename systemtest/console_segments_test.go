@@ -87,7 +87,7 @@ func TestConsoleSegment(t *testing.T) {
 	b := openConsole(t, underPrefix(n))
 	b.TabTo("tbody a", "\r")
 	b.Shows("h1", markup)
-	b.Shows(".figure strong", "2,000", "–", "500")
+	b.Shows(".figure strong", "2,000", "–", "500", "1,500")
 	b.Sees("No history yet")
 	b.Look("segment-without-history")
 
@@ -107,7 +107,7 @@ func TestConsoleSegment(t *testing.T) {
 	b.Shows(caption, hint)
 
 	harness.Command(t, "set", "tick.schedule", "@every 2s", "--url", n.Base).Want(t, 0, "")
-	b.Shows(".figure strong", "2,000", "0", "500")
+	b.Shows(".figure strong", "2,000", "0", "500", "1,500")
 	b.Until(`document.querySelector("#history canvas").checkVisibility() && !document.querySelector("img")`)
 	b.TabTo("#history summary", "\r")
 	b.Sees("recorded\t2,000")

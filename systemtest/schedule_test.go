@@ -127,6 +127,7 @@ var gateTests = harness.Suite{
 	TestOnlyTheFindingNamesTheSegmentAtWhichTheCopyFails,
 	TestACheckDoesNotPassAStuckOrRefusedErasure,
 	TestConsoleList,
+	TestConsoleReports,
 	TestConsoleUsesWhatItShows,
 	TestConsoleShowsNothingWithoutItsToken,
 	TestDevLogsNoWarning,

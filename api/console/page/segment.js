@@ -66,7 +66,8 @@ export function segmentView(title, state, changed) {
       show(figures,
         figure("Users", now.usersCount.toLocaleString(), now.usersCount ? "" : "all members have expired or were removed"),
         figure(changeSince(ticks.map((p) => p.at)), last ? signed(now.usersCount - last.usersCount) : "–", last ? `${counted(last.usersCount, "user")} at that time${last.countedAt ? ", recorded late" : ""}` : "no earlier count yet"),
-        figure("Expire within a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`));
+        figure("Expire within a week", expiring.toLocaleString(), `${percent(expiring, now.usersCount)}, unless renewed`),
+        figure("Users in a week", inAWeek.usersCount.toLocaleString(), "if nobody is added or renewed"));
 
       // Of the ticks before the segment had users, only the last is of interest.
       const start = [...ticks, now].findIndex((p) => p.usersCount > 0) - 1;

@@ -4,6 +4,7 @@ import { whyEmpty } from "./empty.js";
 import { signed, trendLine } from "./figures.js";
 import { searchable } from "./names.js";
 import { pause, typingMs } from "./pause.js";
+import { aboutSince, historyDownload, sinceField } from "./reports.js";
 import { allMatches, candidatesMax, matchesAsCSV, noMatch, searchFor } from "./search.js";
 
 /** @typedef {import("./names.js").Segment & {trend?: number[], change?: number, expiring?: number}} Row */
@@ -18,6 +19,8 @@ import { allMatches, candidatesMax, matchesAsCSV, noMatch, searchFor } from "./s
  * @property {Row[]} segments
  * @property {number[]} [ticks]
  * @property {number[]} [lateTicks]
+ * @property {number} [since]
+ * @property {number} [sinceCountedAt]
  * @property {string} [figuresMissing]
  * @property {number} [requests] how many the page took, if it is the result of a search by words
  */
@@ -32,7 +35,7 @@ const columns = [
   { name: "Title", sort: "title", class: "text", cell: (s) => segmentLink(s.title) },
   { name: "Trend", class: "drawing", cell: (s) => (s.trend?.length ? trendLine([...sinceFirstUsers(s.trend), s.usersCount]) : none()) },
   { name: "Users", sort: "users", class: "number", cell: (s) => s.usersCount.toLocaleString() },
-  { name: (page) => changeSince(page.ticks ?? []), sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
+  { name: (page) => changeSince(page.since ? [page.since] : page.ticks ?? []), sort: "change", class: "number", cell: (s) => quietZero(s.change, signed) },
   { name: "Expire within a week", sort: "expiring", class: "number", cell: (s) => quietZero(s.expiring, (n) => n.toLocaleString()) },
 ];
 
@@ -44,7 +47,7 @@ const none = () => h("span", { class: "faint" }, "–");
 const quietZero = (n, format) => (n === undefined ? none() : n === 0 ? h("span", { class: "faint" }, "0") : format(n));
 
 /**
- * @param {URLSearchParams} state search, sort and order as the API takes them, and page
+ * @param {URLSearchParams} state search, sort and order as the API takes them, since, and page
  * @param {import("./main.js").Changed} changed
  * @returns {import("./main.js").View}
  */
@@ -55,6 +58,8 @@ export function segmentsView(state, changed) {
 
   const search = h("input", { id: "search", type: "search", placeholder: "Words of a title", autocomplete: "off", spellcheck: "false", value: state.get("search") ?? "", oninput });
   const download = h("button", { id: "download", onclick: save }, "Download CSV");
+  const since = sinceField(state, set);
+  const allHistory = historyDownload();
   const summary = h("p", { class: "faint", role: "status" }, "Loading…");
   const problem = h("div", { role: "alert" });
   const remark = h("p", { class: "faint" });
@@ -69,14 +74,15 @@ export function segmentsView(state, changed) {
   const list = h("div", { hidden: "" },
     h("div", { class: "table segments sortable" }, h("table", { "aria-label": "Segments" }, h("thead", {}, h("tr", {}, headings)), body)),
     pager, h("small", {}, remark));
-  const filled = h("div", {}, h("div", { class: "toolbar" }, h("label", {}, "Search", search), summary, download), problem, searchNote, list);
+  const filled = h("div", {}, h("div", { class: "toolbar" }, h("label", {}, "Search", search), since.fields, summary, download),
+    problem, since.notice, searchNote, list, allHistory.element);
   const empty = h("div", { class: "narrow" });
 
   const pageNumber = () => Math.max(1, parseInt(state.get("page") ?? "") || 1);
   const lastPage = () => Math.max(1, Math.ceil((shown?.matches ?? 0) / pageRows));
   const typed = () => state.get("search") ?? "";
   const sortKey = () => state.get("sort") || (typed() ? "match" : "users");
-  const sortedPath = () => `segments${live}${parameter("sort", sortKey())}${parameter("order", state.get("order"))}`;
+  const sortedPath = () => `segments${live}${parameter("sort", sortKey())}${parameter("order", state.get("order"))}${since.parameter()}`;
 
   /** @param {Record<string, string>} values an empty one is the default */
   function set(values) {
@@ -146,7 +152,7 @@ export function segmentsView(state, changed) {
     show(position, `Page ${pageNumber().toLocaleString()} of ${lastPage().toLocaleString()}`);
     // A disabled button would lose the focus.
     [previous.ariaDisabled, next.ariaDisabled] = [`${pageNumber() === 1}`, `${pageNumber() === lastPage()}`];
-    show(remark, aboutFigures(page));
+    show(remark, aboutSince(page), aboutFigures(page));
   }
 
   return {
@@ -159,7 +165,11 @@ export function segmentsView(state, changed) {
       }
       const options = { seconds: listSeconds, signal };
       const search = await searchFor(typed(), options);
-      const page = await read(search, options);
+      const page = await since.within(read(search, options));
+      if (!page) {
+        list.hidden = true;
+        return show(summary);
+      }
       show(searchNote, search.tooCommon ? h("p", { class: "notice" }, tooCommon) : [], page.matches ? [] : noMatch("title"));
       if (page.total > 0) empty.replaceChildren();
       else if (!empty.hasChildNodes()) empty.replaceChildren(...whyEmpty(page.prefix));
@@ -168,6 +178,7 @@ export function segmentsView(state, changed) {
       else draw(page);
       if (page.requests) await pause((page.requests - 1) * restMsPerRequest);
     },
+    close: allHistory.close,
   };
 }
 
