@@ -72,14 +72,21 @@ type StoredSuppression struct {
 }
 
 // PersonalData answers an access request: it returns all that the cluster and PostgreSQL hold about a user, or an error. The
-// token needs the role members, and must have no prefix.
+// token needs the role members, and must have no prefix. For more than 16 MiB, use [Client.DownloadPersonalData].
 func (c *Client) PersonalData(ctx context.Context, id string) (data PersonalData, _ error) {
 	file, err := c.DownloadPersonalData(ctx, id)
 	if err != nil {
 		return data, err
 	}
 	defer file.Close()
-	if err := json.NewDecoder(file).Decode(&data); err != nil {
+	text, err := io.ReadAll(io.LimitReader(file, replyBytesMax+1))
+	if len(text) > replyBytesMax {
+		return data, fmt.Errorf("read the data of user %q: it is larger than 16 MiB, so stream it with headcount get --all --json, or with DownloadPersonalData in Go", id)
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &data)
+	}
+	if err != nil {
 		return PersonalData{}, fmt.Errorf("read the data of user %q: the reply is incomplete, so ask again: %w", id, err)
 	}
 	return data, nil

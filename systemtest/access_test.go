@@ -145,6 +145,8 @@ func TestALargeAnswerToAnAccessRequestIsWholeOrBreaks(t *testing.T) {
 		}
 	}
 
+	s.run("get", "--all", "ann").Want(t, 1, "stream it with headcount get --all --json")
+
 	breaking := s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		node.ServeHTTP(&firstWrite{ResponseWriter: w, before: func() {
 			postgres.Execute(t, s.database, `SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND query LIKE 'FETCH%person%'`)
@@ -154,7 +156,7 @@ func TestALargeAnswerToAnAccessRequestIsWholeOrBreaks(t *testing.T) {
 	if broken.Status != 1 || !strings.Contains(broken.Stderr, "incomplete") || json.Valid([]byte(broken.Stdout)) {
 		t.Errorf("with --json: status %d, %s", broken.Status, broken.Stderr)
 	}
-	if broken = harness.Command(t, "get", "--all", "ann", "--url", breaking); broken.Status != 1 || broken.Stdout != "" {
+	if broken = harness.Command(t, "get", "--all", "ann", "--url", breaking); broken.Status != 1 || broken.Stdout != "" || !strings.Contains(broken.Stderr, "incomplete") {
 		t.Errorf("status %d, %d bytes, %s", broken.Status, len(broken.Stdout), broken.Stderr)
 	}
 }
@@ -227,6 +229,15 @@ func TestAnAccessRequestFailsRatherThanAnswerInPart(t *testing.T) {
 			s.put("vip", "30d", "cy")
 			s.AwaitFinding(finding.PostgresGap, "")
 			s.wantNoAccess("close the gap")
+		},
+		"taken": func(t *testing.T) {
+			owner := startSite(t, harness.Settings{})
+			owner.putExpired("ann", "news")
+			owner.awaitCopy()
+			s := owner.secondCluster()
+			s.StartAll()
+			s.AwaitFinding(finding.PostgresTaken, "")
+			s.wantNoAccess("")
 		},
 		"restricted": func(t *testing.T) {
 			a := newAdministered(t)

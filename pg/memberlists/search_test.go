@@ -78,6 +78,14 @@ func TestASearchOfUnusualRows(t *testing.T) {
 	}
 }
 
+func TestASearchFindsAnIDThatTheEncodingLacks(t *testing.T) {
+	f := newFixtureWith(t, "ENCODING LATIN1 LOCALE 'C' TEMPLATE template0")
+	f.exec(`INSERT INTO quarantine (op, id, segment, sqlstate, error, incarnation, shard, index) VALUES ('delete', $1, $1, '22P05', '', '', 0, 0)`, []byte("зоя"))
+	if got := string(must(f.person("зоя")).First); !strings.Contains(got, `"op":"delete","segment":"зоя","sqlstate":"22P05"}]`) {
+		t.Error(got)
+	}
+}
+
 func TestOnlyALargeSearchNeedsAPlaceAmongTheStreams(t *testing.T) {
 	f := newFixture(t)
 	const events = 20 * searchRowsMax

@@ -59,11 +59,14 @@ type fixture struct {
 	allowEmpty, allowIncomplete bool
 }
 
-func newFixture(t *testing.T) *fixture {
+func newFixture(t *testing.T) *fixture { return newFixtureWith(t, "") }
+
+// newFixtureWith takes options of CREATE DATABASE.
+func newFixtureWith(t *testing.T, options string) *fixture {
 	address := must(url.Parse(server.URL()))
 	address.Path = "test_" + strings.ToLower(rand.Text())
 	admin := must(pgx.Connect(t.Context(), server.URL()))
-	must(admin.Exec(t.Context(), "CREATE DATABASE "+address.Path))
+	must(admin.Exec(t.Context(), "CREATE DATABASE "+address.Path+" "+options))
 	must(0, admin.Close(t.Context()))
 	now := time.Now().Unix()/60*60 + 86400 + 30
 	f := &fixture{T: t, url: address.String(), view: View{Now: func() int64 { return now }, BucketSeconds: 60, Sizes: map[string]int64{}}}
