@@ -9,7 +9,7 @@ import (
 // Remains is what a database still knows about a cluster whose nodes and backups are lost.
 type Remains struct {
 	Incarnation  string   // the incarnation of the cluster that copied last
-	HashKey      [16]byte // the key under which the most users are suppressed; zero if no user is suppressed
+	HashKey      [16]byte // the key under which the most users are suppressed, or else that cluster's; zero if there is none
 	Suppressions int64    // the number of users suppressed under HashKey
 }
 

@@ -16,12 +16,13 @@ var ErrHasRows = errors.New("going down would drop data")
 // dropped is a table, or one column of it, that is lost when a migration is taken back.
 type dropped struct{ table, column string }
 
-// droppedBy is by the name of the migration. It lacks headcount_feed, whose one row the migration itself inserts.
+// droppedBy is by the name of the migration. It lacks headcount_feed, whose one row the migration itself inserts, and
+// headcount_hash_keys, which the nodes fill again.
 var droppedBy = map[string][]dropped{
 	"users":        {{table: "users"}},
 	"cursor":       {{table: "headcount_cursor"}},
 	"quarantine":   {{table: "quarantine"}},
-	"suppressions": {{table: "headcount_suppressions"}, {table: "headcount_hash_keys"}},
+	"suppressions": {{table: "headcount_suppressions"}},
 	"feed": {
 		{table: "headcount_changes"},
 		{table: "headcount_change_days"},

@@ -19,9 +19,13 @@ type Remains struct {
 	Suppressions int64
 }
 
-const sqlCommonestKey = `
-SELECT hash_key, count(*) FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
-WHERE until > now() AND length(hash_key) = 16 GROUP BY hash_key ORDER BY count(*) DESC, hash_key LIMIT 1`
+// sqlHashKey finds the key with the most suppressions, or else the one that the cluster with an incarnation has stored.
+const sqlHashKey = `
+SELECT hash_key, users FROM (
+    SELECT hash_key, count(*) AS users FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
+    WHERE until > now() GROUP BY hash_key
+    UNION ALL SELECT hash_key, 0 FROM headcount_hash_keys WHERE fingerprint = $1
+) AS keys WHERE length(hash_key) = 16 ORDER BY users DESC, hash_key LIMIT 1`
 
 // ReadRemains reads the [Remains] from the database. It returns an error if no cluster has copied to it. It changes nothing.
 func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err error) {
@@ -46,7 +50,7 @@ func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err er
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
 	var key []byte
-	err = tx.QueryRow(ctx, sqlCommonestKey).Scan(&key, &r.Suppressions)
+	err = tx.QueryRow(ctx, sqlHashKey, []byte(r.Incarnation)).Scan(&key, &r.Suppressions)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !database.IsSchemaMissing(err) {
 		return r, fmt.Errorf("read the hash key, for which the role needs GRANT SELECT ON headcount_hash_keys: %w", err)
 	}

@@ -25,8 +25,6 @@ func Fingerprint(hashKey [16]byte) []byte {
 func LiftFingerprint(hashKey [16]byte) []byte { return append(Fingerprint(hashKey), 'L') }
 
 const (
-	sqlHashKey = `INSERT INTO headcount_hash_keys (fingerprint, hash_key) VALUES ($1, $2) ON CONFLICT DO NOTHING`
-
 	sqlSuppress = `
 INSERT INTO headcount_suppressions AS s (fingerprint, user_hash, until)
 SELECT $1, k.hash, to_timestamp(k.expiry) FROM unnest($2::bytea[], $3::bigint[]) AS k (hash, expiry)
