@@ -24,7 +24,7 @@ func (t *town) ListMembers(_ context.Context, _ node.Read, q memberlists.Query) 
 		return nil, err
 	}
 	for key := range all {
-		if key.id > q.After && q.Expr.Root.Includes(func(i int) bool { return all[membershipKey{key.id, q.Expr.Titles[i]}] > 0 }) {
+		if key.id > q.After && q.Expr.Root.Includes(func(i int) bool { return t.isIn(all, key.id, q.Expr.Operands[i], q.Later) }) {
 			ids = append(ids, key.id)
 		}
 	}
@@ -39,16 +39,16 @@ func (t *town) Copied(context.Context, node.Read) (memberlists.Stage, error) {
 }
 
 // ReplacedSince has one replacement, of news at index 7.
-func (t *town) ReplacedSince(_ context.Context, version []node.ShardIndex, titles []string) (bool, []node.ShardIndex, error) {
-	return len(version) > 0 && version[0].Index < 7 && slices.Contains(titles, "news"), []node.ShardIndex{{Index: 8}}, t.readErr
+func (t *town) ReplacedSince(_ context.Context, version []node.ShardIndex, operands audience.Operands) (bool, []node.ShardIndex, error) {
+	return len(version) > 0 && version[0].Index < 7 && operands.Match("news"), []node.ShardIndex{{Index: 8}}, t.readErr
 }
 
 // PendingSince has as many additions in each segment as the version has shards.
-func (t *town) PendingSince(_ context.Context, version []node.ShardIndex, titles []string, horizon int64) (all []audience.Pending, _ error) {
-	for _, title := range titles {
+func (t *town) PendingSince(_ context.Context, version []node.ShardIndex, operands audience.Operands, horizon int64) (all []audience.Pending, _ error) {
+	for _, o := range operands {
 		p := audience.Pending{Additions: int64(len(version))}
 		for key, expiry := range t.snapshot() {
-			if key.segment == title && expiry > horizon {
+			if o.Matches(key.segment) && expiry > horizon {
 				p.Members++
 			}
 		}
@@ -57,19 +57,21 @@ func (t *town) PendingSince(_ context.Context, version []node.ShardIndex, titles
 	return all, t.readErr
 }
 
-func (t *town) EmptyAmong(_ node.Read, _ []byte, titles []string) ([]string, error) {
+func (t *town) EmptyAmong(_ node.Read, _ []byte, operands audience.Operands) (audience.Operands, error) {
 	for key := range t.snapshot() {
-		titles = slices.DeleteFunc(titles, func(title string) bool { return title == key.segment })
+		operands = slices.DeleteFunc(operands, func(o audience.Operand) bool { return o.Matches(key.segment) })
 	}
-	return titles, t.readErr
+	return operands, t.readErr
 }
 
 func TestPendingWritesOfSegments(t *testing.T) {
 	s := serve(t, newTown().members(60, map[string]string{"a": "u1 u2"}), Options{})
 	want := `{"segments":{"a":{"usersCount":2,"additions":1,"removals":0,"replaced":false},"b":{"usersCount":0,"additions":1,`
-	s.wants(t, `POST /copy/pending {"titles":["b","a","b"],"horizon":0}`, 200, want, "Headcount-Min-Version: 0:6")
-	s.wants(t, `POST /copy/pending {"titles":["a"],"horizon":99999999999}`, 200, `"usersCount":0`)
-	s.wants(t, `POST /copy/pending {"titles":["a"],"horizon":-1}`, 400, "Unix seconds")
+	s.wants(t, `POST /copy/pending {"segments":["b","a","b"],"horizon":0}`, 200, want, "Headcount-Min-Version: 0:6")
+	s.wants(t, `POST /copy/pending {"segments":["a"],"horizon":99999999999}`, 200, `"usersCount":0`)
+	s.wants(t, `POST /copy/pending {"segments":["a"],"horizon":-1}`, 400, "Unix seconds")
+	s.wants(t, `POST /copy/pending {"segments":["*"],"horizon":0}`, 200, `{"segments":{"*":{"usersCount":2,`)
+	s.wants(t, `POST /copy/pending {"segments":["a","a OR b"],"horizon":0}`, 400, "element 2")
 }
 
 func TestAnEmptyExclusionNeedsConsent(t *testing.T) {

@@ -29,6 +29,8 @@ import (
 // town is a service that is a plain map of memberships: what a cluster looks like
 // from the outside. It has two shards, by the last byte of the ID. It is its own reporter.
 type town struct {
+	hasOldNode bool
+
 	now         time.Time
 	segmentsMax int
 
@@ -344,7 +346,7 @@ func (t *town) Audience(ctx context.Context, r node.Read, e audience.Expr, at in
 	}
 	users, segments, sizes := map[string]bool{}, map[string]int64{}, t.countsAt(at)
 	for key := range t.mu.memberships {
-		if in(key.id, key.segment) && e.Root.Includes(func(i int) bool { return in(key.id, e.Titles[i]) }) {
+		if in(key.id, key.segment) && e.Root.Includes(func(i int) bool { return t.isIn(t.mu.memberships, key.id, e.Operands[i], max(at, t.now.Unix())) }) {
 			users[key.id] = true
 			if rank {
 				segments[key.segment]++
@@ -352,7 +354,7 @@ func (t *town) Audience(ctx context.Context, r node.Read, e audience.Expr, at in
 		}
 	}
 	ranked, err := t.listed(r, segments)
-	empty := slices.DeleteFunc(slices.Clone(e.Titles), func(title string) bool { return sizes[title] > 0 })
+	empty := slices.DeleteFunc(slices.Clone(e.Operands), func(o audience.Operand) bool { return o.Kind == audience.Sample || o.SizeIn(sizes) > 0 })
 	return node.Audience{UsersCount: int64(len(users)), Empty: empty, Segments: ranked.Segments}, err
 }
 

@@ -76,7 +76,7 @@ func TestOpenAPIDescribesWhatEachRouteReads(t *testing.T) {
 			query.MaxAge:          strings.Contains(text, "/parameters/maxAge"),
 			query.Version:         strings.Contains(text, "/parameters/minVersion"),
 			query.Limit:           strings.Contains(text, `"limit"`),
-			query.At:              strings.Contains(text, `"name": "at"`),
+			query.At:              strings.Contains(text, `"name": "at"`) || strings.Contains(text, "/parameters/membersAt"),
 			query.Until:           strings.Contains(text, `"name": "until"`),
 			query.Step:            strings.Contains(text, `"name": "step"`),
 			query.From:            strings.Contains(text, `"name": "from"`),

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 
@@ -8,9 +9,10 @@ import (
 	"headcount/api/internal/decode"
 	"headcount/api/internal/encode"
 	"headcount/api/internal/problem"
+	"headcount/internal/audience"
 )
 
-const pendingTitlesMax = 1000
+const pendingSegmentsMax = 1000
 
 // pendingSegment is an [audience.Pending] in a reply.
 type pendingSegment struct {
@@ -28,31 +30,36 @@ func horizonField(into *int64) decode.Field {
 	})
 }
 
-// postPending tells a client that reads PostgreSQL itself by how much its rows may differ from some segments.
+// postPending tells a client that reads PostgreSQL itself by how much its rows may differ from some segments or categories.
 func (x *exchange) postPending() {
-	var titles []string
+	var texts [][]byte
 	var horizon int64
-	if !x.readQuestion() || !x.faultless(decode.Object(x.text, "the keys are titles and horizon", decode.Names("titles", pendingTitlesMax, &titles), horizonField(&horizon))) {
+	if !x.readQuestion() || !x.faultless(decode.Object(x.text, "the keys are segments and horizon", decode.Texts("segments", pendingSegmentsMax, &texts), horizonField(&horizon))) {
 		return
 	}
-	if slices.ContainsFunc(titles, func(title string) bool { return !x.covers([]byte(title)) }) {
+	operands := make(audience.Operands, len(texts))
+	for i, text := range texts {
+		var err error
+		if operands[i], err = audience.ParseOperand(string(text)); err != nil {
+			x.problem(problem.BadRequest, fmt.Sprintf("segments: element %d: %v", i+1, err))
+			return
+		}
+	}
+	if !x.mayName(operands) || !x.takeSlot(false) {
 		return
 	}
-	if !x.takeSlot(false) {
-		return
-	}
-	slices.Sort(titles)
-	titles = slices.Compact(titles)
+	distinct := slices.Clone(operands).Distinct()
 	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
 	defer stop()
-	pending, err := x.server.service.PendingSince(ctx, x.read.Min, titles, horizon)
+	pending, err := x.server.service.PendingSince(ctx, x.read.Min, distinct, horizon)
 	if err != nil {
 		x.failure(err, problem.Internal)
 		return
 	}
 	segments := make(map[string]pendingSegment, len(pending))
-	for i, p := range pending {
-		segments[titles[i]] = pendingSegment{p.Members, p.Additions, p.Removals, p.Rewritten}
+	for i := 0; pending != nil && i < len(operands); i++ {
+		p := pending[slices.Index(distinct, operands[i])]
+		segments[string(texts[i])] = pendingSegment{p.Members, p.Additions, p.Removals, p.Rewritten}
 	}
 	x.reply(200, encode.JSON(map[string]any{"segments": segments}))
 }

@@ -1,10 +1,8 @@
 package api
 
 import (
-	"bytes"
 	"context"
 	"encoding/base64"
-	"slices"
 	"strconv"
 
 	"headcount/api/fastpath"
@@ -30,8 +28,8 @@ func (x *exchange) postExpiries() {
 		return
 	}
 	var expiries []int64
-	ok := x.checkRows(ids, titles, func(ctx context.Context, titles []string) (err error) {
-		expiries, err = x.server.service.Expiries(ctx, x.read, ids, titles)
+	ok := x.covers(titles...) && x.checkRows(ids, func(ctx context.Context) (err error) {
+		expiries, err = x.server.service.Expiries(ctx, x.read, ids, sharedStrings(titles))
 		return err
 	})
 	if !ok || !x.reserveReply(len(`{"expiries":[]}\n`)+len(expiries)*len("253402300799,")) {
@@ -48,21 +46,19 @@ func (x *exchange) postExpiries() {
 	x.replyScratch(200)
 }
 
-// postHoldings answers which of some segments each user is in, with the bits of an [audience.Holdings].
+// postHoldings answers which operands of an expression each user is in, with the bits of an [audience.Holdings].
 func (x *exchange) postHoldings() {
-	var ids, titles [][]byte
+	var ids [][]byte
+	var text string
 	var horizon int64
-	fields := []decode.Field{decode.Texts("IDs", checkedUsersMax, &ids), decode.Texts("titles", audience.TitlesMax, &titles), horizonField(&horizon)}
-	if !x.readQuestion() || !x.takeSlot(false) || !x.faultless(decode.Object(x.text, "the keys are IDs, titles and horizon", fields...)) {
-		return
-	}
-	if distinct := slices.CompactFunc(slices.SortedFunc(slices.Values(titles), bytes.Compare), bytes.Equal); len(distinct) < len(titles) {
-		x.problem(problem.BadRequest, "titles has a title twice: give each once")
+	fields := []decode.Field{decode.Texts("IDs", checkedUsersMax, &ids), decode.Text("q", &text, nil), horizonField(&horizon)}
+	if !x.readQuestion() || !x.takeSlot(false) || !x.faultless(decode.Object(x.text, "the keys are IDs, q and horizon", fields...)) {
 		return
 	}
 	var held audience.Holdings
-	ok := x.checkRows(ids, titles, func(ctx context.Context, titles []string) (err error) {
-		held, err = x.server.service.Holdings(ctx, x.read, ids, titles, horizon)
+	e, ok := x.parseExpression(text)
+	ok = ok && x.checkRows(ids, func(ctx context.Context) (err error) {
+		held, err = x.server.service.Holdings(ctx, x.read, ids, e.Operands, horizon)
 		return err
 	})
 	if !ok || !x.reserveReply(len(`{"bits":""}\n`)+base64.StdEncoding.EncodedLen(len(held.Bits))) {
@@ -72,24 +68,26 @@ func (x *exchange) postHoldings() {
 	x.replyScratch(200)
 }
 
-// checkRows calls read if the token covers the titles, and the users' shards are fresh enough. Otherwise it refuses the request.
-func (x *exchange) checkRows(ids, titles [][]byte, read func(ctx context.Context, titles []string) error) bool {
-	if !x.covers(titles...) {
-		return false
-	}
+// checkRows calls read if the users' shards are fresh enough. Otherwise it refuses the request.
+func (x *exchange) checkRows(ids [][]byte, read func(ctx context.Context) error) bool {
 	age, ok := x.checkAge(ids...)
 	if !ok {
 		return false
 	}
+	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
+	defer stop()
+	return x.lookedUp(read(ctx)) && x.recheckAge(age, ids...)
+}
+
+// sharedStrings copies a title only if it differs from the one before, because a table has long runs of one segment.
+func sharedStrings(titles [][]byte) []string {
 	names := make([]string, len(titles))
 	for i, title := range titles {
-		if i > 0 && string(title) == names[i-1] { // a table has long runs of one segment
+		if i > 0 && string(title) == names[i-1] {
 			names[i] = names[i-1]
 		} else {
 			names[i] = string(title)
 		}
 	}
-	ctx, stop := fastpath.UntilDisconnect(x.ctx.Conn())
-	defer stop()
-	return x.lookedUp(read(ctx, names)) && x.recheckAge(age, ids...)
+	return names
 }

@@ -26,7 +26,8 @@ func (t *town) Expiries(_ context.Context, r node.Read, ids [][]byte, titles []s
 	return expiries, nil
 }
 
-func (t *town) Holdings(ctx context.Context, r node.Read, ids [][]byte, titles []string, horizon int64) (audience.Holdings, error) {
+func (t *town) Holdings(ctx context.Context, r node.Read, ids [][]byte, operands audience.Operands, horizon int64) (audience.Holdings, error) {
+	titles := operands.Labels()
 	held := audience.NewHoldings(len(ids), len(titles))
 	for user, id := range ids {
 		expiries, err := t.Expiries(ctx, r, slices.Repeat([][]byte{id}, len(titles)), titles)
@@ -50,8 +51,8 @@ func TestRowsAreChecked(t *testing.T) {
 	s.wants(t, `POST /users/lookup/expiries {"IDs":["u1"],"titles":[]}`, 400, "one title for each ID")
 	s.wants(t, `POST /users/lookup/expiries {"IDs":[`+strings.Repeat(`"u",`, checkedUsersMax)+`"u"],"titles":[]}`, 400, "more than 10000")
 
-	const question = `POST /users/lookup/segments {"IDs":["u1","u2","nobody"],"titles":["a","b"],"horizon":%d}`
+	const question = `POST /users/lookup/segments {"IDs":["u1","u2","nobody"],"q":"a AND NOT b OR a","horizon":%d}`
 	s.wants(t, fmt.Sprintf(question, expiry-1), 200, `{"bits":"Aw8A"}`) // 0b0011, 0b1111, 0
 	s.wants(t, fmt.Sprintf(question, expiry), 200, `{"bits":"AQUA"}`)   // 0b0001, 0b0101, 0
-	s.wants(t, `POST /users/lookup/segments {"IDs":["u1"],"titles":["a","b","a"],"horizon":0}`, 400, "twice")
+	s.wants(t, `POST /users/lookup/segments {"IDs":["u1"],"q":"a b","horizon":0}`, 400, "operator is missing")
 }

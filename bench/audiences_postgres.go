@@ -85,11 +85,8 @@ func (a sqlAsker) Send(_ []drive.Membership, due time.Time, t *drive.Tally) (pau
 		t.Failed(err)
 		return drive.ErrorPause
 	}
-	took, want := time.Since(due), []segmentCount{{"", a.want.Users}}
-	if a.form == ranking {
-		want = a.top()
-	}
-	if !slices.Equal(got, want) {
+	took := time.Since(due)
+	if a.form == ranking && !slices.Equal(got, a.top()) || a.form != ranking && !a.isRight(got[0].UsersCount) {
 		t.Wrong(fmt.Errorf("%s: %v", a.question, got))
 		return drive.ErrorPause
 	}
@@ -107,24 +104,32 @@ func (q question) sql() string {
 		return fmt.Sprintf("SELECT '', count(*) FROM (%s) a", users)
 	}
 	return fmt.Sprintf("SELECT segment, count(*) FROM users WHERE id IN (%s) AND %s AND segment NOT IN ('%s') GROUP BY 1 ORDER BY 2 DESC, 1 LIMIT %d",
-		users, live, strings.Join(q.query.Expr.Titles, "', '"), rankLimit)
+		users, live, strings.Join(q.query.Expr.Operands.Labels(), "', '"), rankLimit)
 }
 
 // selectUsers selects the IDs of a term in which NOT occurs only after AND. It uses joins, which PostgreSQL runs in
 // parallel, and not INTERSECT, UNION or EXCEPT, which it does not.
 func (q question) selectUsers(t audience.Term, live string) string {
 	if t.Op == audience.Member {
-		return fmt.Sprintf("SELECT id FROM users WHERE segment = '%s' AND %s", q.query.Expr.Titles[t.Title], live)
+		o := q.query.Expr.Operands[t.Operand]
+		if o.Kind == audience.Category {
+			return fmt.Sprintf("SELECT DISTINCT id FROM users WHERE segment LIKE '%s%%' AND %s", o.Name, live)
+		}
+		return fmt.Sprintf("SELECT id FROM users WHERE segment = '%s' AND %s", o.Name, live)
 	}
 	const (
 		both    = "SELECT id FROM (%s) a JOIN (%s) b USING (id)"
 		without = "SELECT id FROM (%s) a WHERE NOT EXISTS (SELECT FROM (%s) b WHERE b.id = a.id)"
+		outside = "SELECT id FROM (%s) a WHERE abs(hashtextextended(id || '%s', 0) %% %d) >= %d"
 	)
 	users := q.selectUsers(t.Args[0], live)
 	for _, arg := range t.Args[1:] {
 		switch {
 		case t.Op == audience.Or:
 			users += " UNION ALL " + fmt.Sprintf(without, q.selectUsers(arg, live), users)
+		case arg.Op == audience.Not && q.query.Expr.Operands[arg.Args[0].Operand].Kind == audience.Sample:
+			sample := q.query.Expr.Operands[arg.Args[0].Operand]
+			users = fmt.Sprintf(outside, users, sample.Name, audience.WholeShare, sample.Share)
 		case arg.Op == audience.Not:
 			users = fmt.Sprintf(without, users, q.selectUsers(arg.Args[0], live))
 		default:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -55,7 +56,9 @@ var populations = map[string]struct {
 		{text: "s1300 AND s1301", form: overlap},
 		{text: "s1300 OR s1301"},
 		{text: "s1 AND s2", form: overlap},
+		{text: `s1 AND s2 AND NOT SAMPLE(10%, "spring")`},
 		{text: "(s1 OR s2) AND NOT s3"},
+		{text: "s2*"}, // 1,111 segments
 		{text: "s1300", form: ranking},
 		{text: "s1", form: ranking},
 	}},
@@ -85,6 +88,13 @@ func (q question) String() string {
 	return fmt.Sprintf("%s%s (%s users)", map[form]string{later: "in a week, ", ranking: "ranking of "}[q.form], q.text, report.Grouped(float64(q.want.Users)))
 }
 
+// isRight judges a count. The only sample of a question is one that is left out at its end, and may be off by four standard deviations.
+func (q question) isRight(users int64) bool {
+	last := q.query.Expr.Operands[len(q.query.Expr.Operands)-1]
+	all, heldOut := float64(q.want.Users), float64(last.Share)/audience.WholeShare
+	return math.Abs(float64(users)-all*(1-heldOut)) <= 4*math.Sqrt(all*heldOut*(1-heldOut))
+}
+
 // segmentCount is a line of a ranking.
 type segmentCount struct {
 	Title      string
@@ -94,7 +104,7 @@ type segmentCount struct {
 // top is the right ranking, which leaves out the segments that the expression names.
 func (q question) top() (top []segmentCount) {
 	for title, users := range q.want.Segments {
-		if !slices.Contains(q.query.Expr.Titles, title) {
+		if !q.query.Expr.Operands.Match(title) {
 			top = append(top, segmentCount{title, users})
 		}
 	}
@@ -120,7 +130,7 @@ func (q question) audienceCall() drive.Call {
 			UsersCount int64
 			Segments   []segmentCount
 		}
-		if json.Unmarshal(reply, &got) != nil || got.UsersCount != q.want.Users || !slices.Equal(got.Segments, top) {
+		if json.Unmarshal(reply, &got) != nil || !q.isRight(got.UsersCount) || !slices.Equal(got.Segments, top) {
 			return fmt.Errorf("%s: %s", q, reply)
 		}
 		return nil
@@ -129,7 +139,7 @@ func (q question) audienceCall() drive.Call {
 
 // overlapCall asks for the overlap of the two segments of a question of that form.
 func (q question) overlapCall() drive.Call {
-	return drive.Call{Method: fasthttp.MethodGet, Path: "/segments/overlap?titles=" + strings.Join(q.query.Expr.Titles, ","), Check: func(reply []byte) error {
+	return drive.Call{Method: fasthttp.MethodGet, Path: "/segments/overlap?titles=" + strings.Join(q.query.Expr.Operands.Labels(), ","), Check: func(reply []byte) error {
 		var got struct{ Intersection, Union int64 }
 		if json.Unmarshal(reply, &got) != nil || got.Intersection != q.want.Users || got.Union != q.want.Sizes[0]+q.want.Sizes[1]-q.want.Users {
 			return fmt.Errorf("overlap of %s: %s", q, reply)

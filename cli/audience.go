@@ -15,8 +15,9 @@ import (
 const savedUsage = "the argument is the name of a saved audience"
 
 const expressionHelp = `EXPRESSION combines the titles of segments with AND, OR, NOT and parentheses. Put it in single quotes for the shell,
-and put a title in double quotes if it has spaces or symbols. If a segment has no members, the command warns on standard
-error, and still exits with 0.`
+and put a title in double quotes if it has spaces or symbols. intent:auto:* stands for all segments with that prefix, and
+SAMPLE(10%, "spring") for a tenth of the users, always the same for that name. If a segment has no members, the command
+warns on standard error, and still exits with 0.`
 
 func audienceCommand() *cobra.Command {
 	c := readAudience("audience EXPRESSION", "count the users of an audience, which is a combination of segments",
@@ -24,7 +25,8 @@ func audienceCommand() *cobra.Command {
 			counted, err := r.headcount.Audience(ctx, expression, r.options...)
 			return counted, counted.UsersCount, err
 		})
-	c.Example = `  headcount audience '(sports OR "New York") AND NOT optout'`
+	c.Example = `  headcount audience '(sports OR "New York") AND NOT optout'` + "\n" +
+		`  headcount audience 'intent:auto:* AND NOT SAMPLE(10%, "spring")'`
 	return c
 }
 
@@ -90,7 +92,7 @@ func readCount(use, short string, do audienceRequest) *cobra.Command {
 func (r *reading) warnOfEmpty(titles []string, more string) {
 	for _, title := range titles {
 		if !strings.Contains(r.warned, strconv.Quote(title)) {
-			warn(r.Command, fmt.Sprintf("the segment %q has no members%s", title, more))
+			warn(r.Command, fmt.Sprintf("%q has no members%s", title, more))
 		}
 	}
 }

@@ -75,8 +75,8 @@ func usesOf(ctx context.Context, headcount *client.Client, title string) (uses [
 	audiences, _ := headcount.SavedAudiences(ctx, client.Linearizable()) // a warning must not make the command fail
 	for _, a := range audiences {
 		switch e, _ := audience.Parse(a.Expression); { // the cluster has parsed it
-		case !slices.Contains(e.Titles, title):
-		case slices.Contains(e.Excluded(), title):
+		case !e.Operands.Match(title):
+		case e.Excluded().Match(title):
 			isExcluded = true
 			uses = append(uses, fmt.Sprintf("the saved audience %q excludes %q, whose users may then enter it", a.Name, title))
 		default:

@@ -22,6 +22,7 @@ The command fails if the expression excludes a segment without members, or if th
 cut short, the exit status is 1, and the node's log says why.`
 
 const (
+	membersAtUsage       = "list only those who will still be in the audience at this later `instant`, if no membership is renewed"
 	allowEmptyUsage      = "accept an audience that excludes a segment without members"
 	allowIncompleteUsage = "accept a list that may lack members, because PostgreSQL is behind or differs from the cluster"
 )
@@ -68,6 +69,7 @@ func membersCommand() *cobra.Command {
 	f.IntVar(&limit, "limit", 0, "print only the first users by ID, this many, up to 10,000")
 	f.StringVar(&after, "after", "", "begin after this `ID`")
 	f.StringVar(&format, "format", "", formatUsage+" (default: bare IDs)")
+	instantFlag(r.Command, "at", membersAtUsage, ahead, func(at client.UnixSeconds) { r.add(client.AsOf(at)) })
 	r.switchOption("allow-empty-exclusions", allowEmptyUsage, client.AllowEmptyExclusions())
 	r.switchOption("allow-incomplete", allowIncompleteUsage, client.AllowIncomplete())
 	f.Lookup("local").Usage = "do not wait until PostgreSQL has the latest additions; removals and opt-outs count at once"

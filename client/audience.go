@@ -12,7 +12,7 @@ import (
 // Audience is the size of the set of users that an expression describes.
 type Audience struct {
 	UsersCount    uint64   `json:"usersCount"`    // the number of distinct users
-	EmptySegments []string `json:"emptySegments"` // titles of the expression without members: perhaps misspelled
+	EmptySegments []string `json:"emptySegments"` // titles of the expression without members: perhaps misspelled. A category ends in *
 }
 
 // Ranking is an audience with the other segments that most of its users are in.
@@ -21,7 +21,8 @@ type Ranking struct {
 	Segments []SegmentCount `json:"segments"` // each with its users who are in the audience; most first, ties by title
 }
 
-// AsOf makes a read count an audience at a present or future instant, assuming that no membership is renewed.
+// AsOf makes a read count an audience at a present or future instant, assuming that no membership is renewed. A list of members
+// then has those of today's users who will be in the audience at that instant too.
 func AsOf(s UnixSeconds) ReadOption { return instant("at", s) }
 
 var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
@@ -30,12 +31,22 @@ var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 // one like "rock or pop" is not read as two.
 func Quote(title string) string { return `"` + quoteEscaper.Replace(title) + `"` }
 
+// Category returns what stands in an expression for all segments whose titles begin with a prefix. It needs nodes of 0.8.0 or later.
+func Category(prefix string) string { return Quote(prefix) + "*" }
+
+// Sample returns what stands in an expression for a stable share of the users. percent may have four decimals. It needs nodes of
+// 0.8.0 or later.
+func Sample(percent float64, name string) string {
+	return fmt.Sprintf("SAMPLE(%.4f%%, %s)", percent, Quote(name))
+}
+
 // Audience counts the users of an expression such as
 //
 //	(sports OR "New York") AND NOT optout
+//	intent:auto:* AND NOT SAMPLE(10%, "spring")
 //
 // Counting may take a node up to 30 seconds, so raise [Options.AttemptTimeout] for a large cluster. If a node is busy, the
-// client asks another. See [Quote] and [AsOf].
+// client asks another. See [Quote], [Category], [Sample] and [AsOf].
 func (c *Client) Audience(ctx context.Context, expression string, options ...ReadOption) (Audience, error) {
 	var audience Audience
 	err := c.audience(ctx, "count the audience", "/audience/count", expression, options, &audience)

@@ -17,6 +17,7 @@ const membersSilence = 15 * time.Minute
 
 // Members returns a page of the IDs of an expression's users, in the order of the IDs. Pass next to [After] for the following
 // page; next is empty on the last page. A page has 1,000 IDs, or as many as [Limit] says. For a segment, [Quote] its title.
+// See [AsOf] for a future time.
 //
 // Members are read from PostgreSQL, once that has every write that was acknowledged before the call. Users who were removed,
 // erased or excluded before the call are never listed. See [AllowEmptyExclusions] and [AllowIncomplete] for the lists that a node

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 )
 
-// The bounds of a request that checks rows. Of the 1 MiB that a node takes, checkedBytesMax leaves room for the titles of an
+// The bounds of a request that checks rows. Of the 1 MiB that a node takes, checkedBytesMax leaves room for an
 // expression.
 const (
 	checkedUsersMax = 10_000
@@ -50,14 +50,14 @@ func (c *Client) Expiries(ctx context.Context, memberships []Membership, options
 	return expiries, nil
 }
 
-// SegmentBits returns which of up to 256 segments each user is in, in the form that docs/API.md describes under "Checking the rows
-// of a table". It sends one request for up to 10,000 users, and needs nodes of 0.8.0 or later.
-func (c *Client) SegmentBits(ctx context.Context, ids, titles []string, horizon UnixSeconds, options ...ReadOption) (bits []byte, _ error) {
+// SegmentBits returns which titles, categories and samples of an expression each user is in, in the form that docs/API.md describes
+// under "Checking the rows of a table". It sends one request for up to 10,000 users, and needs nodes of 0.8.0 or later.
+func (c *Client) SegmentBits(ctx context.Context, ids []string, expression string, horizon UnixSeconds, options ...ReadOption) (bits []byte, _ error) {
 	r := request{doing: fmt.Sprintf("look up %d users", len(ids)), path: "/users/lookup/segments"}.with(options)
-	segments := newNameList(len(titles))
-	for _, title := range titles {
-		segments.add(title)
+	if !utf8.ValidString(expression) {
+		return nil, fmt.Errorf("%s: the expression is not valid UTF-8", r.doing)
 	}
+	rest := fmt.Appendf(nil, `],"q":%s,"horizon":%d}`, appendString(nil, expression), int64(horizon))
 	err := inRequests(len(ids), func(first, bytesMax int) (int, error) {
 		users := newNameList(len(ids))
 		for _, id := range ids[first:] {
@@ -69,11 +69,11 @@ func (c *Client) SegmentBits(ctx context.Context, ids, titles []string, horizon 
 		var reply struct {
 			Bits []byte `json:"bits"`
 		}
-		r.body = slices.Concat([]byte(`{"IDs":[`), users.text, fmt.Appendf(nil, `],"titles":[%s],"horizon":%d}`, segments.text, int64(horizon)))
+		r.body = slices.Concat([]byte(`{"IDs":[`), users.text, rest)
 		if err := c.askEncoded(ctx, r, &reply); err != nil {
 			return users.count, err
 		}
-		if len(reply.Bits) != users.count*((len(titles)+3)/4) {
+		if len(reply.Bits) == 0 || len(reply.Bits)%users.count != 0 {
 			return 0, fmt.Errorf("%s: the reply has %d bytes for %d users", r.doing, len(reply.Bits), users.count)
 		}
 		bits = append(bits, reply.Bits...)

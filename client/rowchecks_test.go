@@ -40,7 +40,7 @@ func TestRowsAreCheckedInRequestsThatAProxyTakes(t *testing.T) {
 		memberships = append(memberships, client.Membership{ID: id, Segment: "a"})
 	}
 	expiries, err := c.Expiries(t.Context(), memberships)
-	bits, errOfBits := c.SegmentBits(t.Context(), ids, []string{"a"}, 0)
+	bits, errOfBits := c.SegmentBits(t.Context(), ids, "a", 0)
 	if err != nil || errOfBits != nil || len(expiries) != len(ids) || len(bits) != len(ids) {
 		t.Fatalf("%d expiries (%v) and %d bytes (%v) for %d users", len(expiries), err, len(bits), errOfBits, len(ids))
 	}

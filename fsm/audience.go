@@ -12,7 +12,7 @@ import (
 //
 // Audience returns ctx's error soon after ctx ends, and may return [ErrOverlapBusy].
 func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Result, error) {
-	s := m.beginScan(q.Now, q.At, q.Expr.Titles, q.Rank, func([]int64) []audience.Term { return []audience.Term{q.Expr.Root} })
+	s := m.beginScan(q.Now, q.At, audience.NewMatcher(q.Expr.Operands), q.Rank, func([]int64) []audience.Term { return []audience.Term{q.Expr.Root} })
 	if err := s.run(ctx); err != nil {
 		return audience.Result{}, err
 	}
@@ -30,16 +30,16 @@ func (m *Machine) Audience(ctx context.Context, q audience.Query) (audience.Resu
 
 // IsQuickAudience reports whether [Machine.Audience] would read only the users of small segments.
 func (m *Machine) IsQuickAudience(e audience.Expr) bool {
-	return m.isQuick(e.Titles, func([]int64) []audience.Term { return []audience.Term{e.Root} })
+	return m.isQuick(audience.NewMatcher(e.Operands), func([]int64) []audience.Term { return []audience.Term{e.Root} })
 }
 
-// Audiences counts the users of several terms over the same titles in one scan. It also returns the shard's [Shape] at the
+// Audiences counts the users of several terms over the same operands in one scan. It also returns the shard's [Shape] at the
 // scanned index, and fails as [Machine.Audience] does.
 //
 // known is the Content of an earlier result for the same terms. If the content has not changed since, nothing is scanned, and
 // the result has no counts.
-func (m *Machine) Audiences(ctx context.Context, now int64, titles []string, terms []audience.Term, known uint64) (_ audience.Pass, at Shape, _ error) {
-	s := m.beginScan(now, 0, titles, false, func([]int64) []audience.Term {
+func (m *Machine) Audiences(ctx context.Context, now int64, named *audience.Matcher, terms []audience.Term, known uint64) (_ audience.Pass, at Shape, _ error) {
+	s := m.beginScan(now, 0, named, false, func([]int64) []audience.Term {
 		at = m.Shape() // under the lock, so the shape matches the views
 		return terms
 	})

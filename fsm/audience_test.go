@@ -14,15 +14,27 @@ import (
 	"headcount/internal/testenv"
 )
 
-// drawExpr returns a random expression over some of these titles.
+// operandsOf returns the segments with these titles, categories that lie within each other, and samples.
+func operandsOf(titles []string) audience.Operands {
+	operands := audience.Operands{{Kind: audience.Category}, {Kind: audience.Sample, Name: "a", Share: 300_000}, {Kind: audience.Sample, Name: "b", Share: 500_000}}
+	for i, title := range titles {
+		if i%3 != 2 { // the others are only in categories
+			operands = append(operands, audience.Titled(title))
+		}
+		operands = append(operands, audience.Operand{Kind: audience.Category, Name: title[:min(1+i%4, len(title))]})
+	}
+	return operands.Distinct()
+}
+
+// drawExpr returns a random expression over the [operandsOf] these titles.
 func drawExpr(below func(int) int, titles []string) audience.Expr {
-	e := audience.Expr{Titles: titles}
+	e := audience.Expr{Operands: operandsOf(titles)}
 	var draw func(depth int) audience.Term
 	draw = func(depth int) audience.Term {
 		t := audience.Term{Op: audience.Op(below(4))}
 		switch {
 		case depth == 0 || t.Op == audience.Member:
-			return audience.Term{Op: audience.Member, Title: below(len(titles))}
+			return audience.Term{Op: audience.Member, Operand: below(len(e.Operands))}
 		case t.Op == audience.Not:
 			t.Args = []audience.Term{draw(depth - 1)}
 		default:
@@ -32,24 +44,48 @@ func drawExpr(below func(int) int, titles []string) audience.Expr {
 		}
 		return t
 	}
-	if e.Root = draw(below(5)); e.Root.Includes(func(int) bool { return false }) {
-		e.Root = audience.Term{Op: audience.Not, Args: []audience.Term{e.Root}}
+	for {
+		e.Root = draw(below(5))
+		if _, err := audience.Parse(e.String()); err == nil {
+			return e
+		}
+		e.Root = audience.Term{Op: audience.And, Args: []audience.Term{{Operand: slices.Index(e.Operands, audience.Titled(titles[0]))}, e.Root}}
+		if _, err := audience.Parse(e.String()); err == nil {
+			return e
+		}
 	}
-	return e
 }
 
 // audienceOf answers a query from plain sets: ends has, by title and user, when each membership ends.
 func audienceOf(q audience.Query, ends map[string]map[string]int64) audience.Result {
+	return audienceUnder(shardConfig.HashKey, q, ends)
+}
+
+func audienceUnder(hashKey [16]byte, q audience.Query, ends map[string]map[string]int64) audience.Result {
 	at, users := min(max(q.Now, q.At), endless-1), map[string]bool{}
-	want := audience.Result{Sizes: make([]int64, len(q.Expr.Titles))}
-	for i, title := range q.Expr.Titles {
-		for id, end := range ends[title] {
-			if end > at {
-				want.Sizes[i]++
-				if q.Expr.Root.Includes(func(title int) bool { return ends[q.Expr.Titles[title]][id] > at }) {
-					users[id] = true
+	want, in := audience.Result{Sizes: make([]int64, len(q.Expr.Operands))}, map[string][]bool{}
+	for title, held := range ends {
+		for i, o := range q.Expr.Operands {
+			if !o.Matches(title) {
+				continue
+			}
+			for id, end := range held {
+				if end > at {
+					if in[id] == nil {
+						in[id] = make([]bool, len(q.Expr.Operands))
+					}
+					in[id][i] = true
+					want.Sizes[i]++
 				}
 			}
+		}
+	}
+	for id, own := range in {
+		if q.Expr.Root.Includes(func(i int) bool {
+			o := q.Expr.Operands[i]
+			return own[i] || o.Kind == audience.Sample && fsm.InSample(hashKey, []byte(id), o)
+		}) {
+			users[id] = true
 		}
 	}
 	if want.Users = int64(len(users)); q.Rank {
@@ -84,7 +120,7 @@ func (tr *modelRun) stepAudience() {
 		}
 		asRead := q
 		asRead.Now = r.readAt
-		checkAudience(tr.t.Context(), tr.t, r.Machine, q, audienceOf(asRead, ends))
+		checkAudience(tr.t.Context(), tr.t, r.Machine, q, audienceUnder(tr.config.HashKey, asRead, ends))
 	})
 }
 
@@ -155,7 +191,7 @@ func TestAudienceOfSegmentThatGrowsAndShrinks(t *testing.T) {
 	}
 	// stepsAt checks the segment's users, and returns in how many steps they were counted.
 	stepsAt := func(now int64) (steps int) {
-		q := audience.Query{Expr: audience.Expr{Titles: []string{"large"}}, Now: now}
+		q := audience.Query{Expr: audience.OfSegment("large"), Now: now}
 		checkAudience(meddle(t, func() { steps++ }), t, s.Machine, q, audienceOf(q, ends))
 		return steps
 	}
@@ -210,7 +246,7 @@ func TestLaterScanDoesNotDelaySweep(t *testing.T) {
 	idle := s.UsedBytes()
 	s.write(noon, records...)
 	s.write(noon, empty("RU"))
-	q := audience.Query{Expr: audience.Expr{Titles: []string{"RU"}}, Now: noon}
+	q := audience.Query{Expr: audience.OfSegment("RU"), Now: noon}
 	checkAudience(meddle(t, func() {
 		for range 10 {
 			s.propose(ack(0))
@@ -235,7 +271,7 @@ func TestAudienceOutlastsSplitAndRestore(t *testing.T) {
 			}
 		},
 	} {
-		q, steps := audience.Query{Expr: audience.Expr{Titles: c.titles}, Now: c.clock, Rank: true}, 0
+		q, steps := audience.Query{Expr: audience.OfSegment(c.titles[0]), Now: c.clock, Rank: true}, 0
 		want, err := c.Audience(t.Context(), q)
 		if err != nil {
 			t.Fatal(err)

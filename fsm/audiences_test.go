@@ -30,7 +30,7 @@ func TestAudiencesAreScannedOnlyAfterAChange(t *testing.T) {
 		default:
 			c.write(1 + c.r.IntN(2)*100)
 		}
-		found, _, err := c.Audiences(t.Context(), c.clock, c.titles, terms, last.Content)
+		found, _, err := c.Audiences(t.Context(), c.clock, audience.NewMatcher(operandsOf(c.titles)), terms, last.Content)
 		if err != nil || round > 0 && step == 0 && found.Users != nil {
 			t.Fatalf("round %d, step %d: %+v, %v", round, step, found, err)
 		}
@@ -38,7 +38,7 @@ func TestAudiencesAreScannedOnlyAfterAChange(t *testing.T) {
 			last = found
 		}
 		for i, term := range terms {
-			want := audienceOf(audience.Query{Expr: audience.Expr{Titles: c.titles, Root: term}, Now: c.clock}, c.ends)
+			want := audienceOf(audience.Query{Expr: audience.Expr{Operands: operandsOf(c.titles), Root: term}, Now: c.clock}, c.ends)
 			if last.Users[i] != want.Users || !slices.Equal(last.Sizes, want.Sizes) {
 				t.Fatalf("round %d, step %d, term %d: %+v, want %+v", round, step, i, last, want)
 			}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"iter"
 	"sync"
+
+	"headcount/internal/audience"
 )
 
 // Backlog describes the entries of a shard's outbox that a database does not have yet.
@@ -30,16 +32,16 @@ type BacklogReader struct {
 	erasure  uint64            // the last entry read that erases a user
 }
 
-// Read returns the backlog of a database that has m's outbox entries up to the index cursor. titles are the segments to
+// Read returns the backlog of a database that has m's outbox entries up to the index cursor. operands have the segments to
 // report on in [Backlog.Changes]. Read may read from disk. Its only error is ctx's, and the next call then resumes where this
 // one stopped.
-func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, titles []string) (b Backlog, _ error) {
+func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, operands audience.Operands) (b Backlog, _ error) {
 	b.Dropped = !m.visitOutbox(cursor, 0, func(e outboxEntry) {
 		if b.First == 0 {
 			b.First, b.Since = e.index, e.time
 		}
 	})
-	if b.First == 0 || len(titles) == 0 {
+	if b.First == 0 || len(operands) == 0 {
 		return b, nil
 	}
 	r.mu.Lock()
@@ -53,9 +55,7 @@ func (r *BacklogReader) Read(ctx context.Context, m *Machine, cursor uint64, tit
 		}
 		b.Dropped = !m.visitOutbox(r.to, backlogStepRows, r.note)
 	}
-	for _, title := range titles {
-		b.Changes = b.Changes || max(r.changed[title], r.unnamed) > cursor
-	}
+	b.Changes = r.unnamed > cursor || isChangedAfter(r.changed, cursor, operands)
 	if r.erasure > cursor {
 		b.Erasure = r.erasure
 	}

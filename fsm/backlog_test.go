@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"headcount/internal/audience"
 )
 
 // One reader serves all cursors, also those of a database that was set back.
@@ -39,7 +41,7 @@ func TestBacklogsEqualAPlainList(t *testing.T) {
 				}
 			}
 		}
-		if got, err := reader.Read(t.Context(), m, cursor, []string{asked}); err != nil || got != want {
+		if got, err := reader.Read(t.Context(), m, cursor, audience.Segments(asked)); err != nil || got != want {
 			t.Fatalf("from %d to %d: %+v, %v, want %+v", cursor, index, got, err, want)
 		}
 	}

@@ -85,7 +85,7 @@ func BenchmarkPopulation(b *testing.B) {
 		benchPopulation(b, population.Pair(*populationScale), "RU AND z12XTowIA2", "RU AND NOT z12XTowIA2")
 	})
 	b.Run("wide", func(b *testing.B) {
-		benchPopulation(b, population.Wide(*populationScale), "s1 OR s2", "s1300 OR s1301")
+		benchPopulation(b, population.Wide(*populationScale), "s1 AND s2", `s1 AND s2 AND NOT SAMPLE(10%, "spring")`, "s2*", "s1300 OR s1301")
 	})
 }
 

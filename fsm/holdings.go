@@ -10,43 +10,65 @@ import (
 // holdingsPerLock is how many users are looked up before Apply gets its turn: some tens of microseconds.
 const holdingsPerLock = 256
 
-// Holdings returns which of the segments each user is in, and whether each membership lasts beyond the Unix time horizon.
+// Holdings returns which of the operands each user is in, and whether that lasts beyond the Unix time horizon.
 // owned is false, and the result incomplete, if a split has given one of the users to another shard. Entries may be applied
 // between one user and another.
 //
 // Expiry is judged at the Unix time at, even if later reads have passed that time. So a replica that has all writes up to
 // that time never takes a membership for expired because it lacks a later renewal.
-func (m *Machine) Holdings(at, horizon int64, users []UserHash, titles []string) (_ audience.Holdings, owned bool) {
-	held := audience.NewHoldings(len(users), len(titles))
+func (m *Machine) Holdings(at, horizon int64, users []UserHash, named *audience.Matcher) (_ audience.Holdings, owned bool) {
+	held := audience.NewHoldings(len(users), len(named.Operands))
 	for first := 0; first < len(users); first += holdingsPerLock {
 		some := users[first:min(first+holdingsPerLock, len(users))]
-		add := func(user, title int, expiry int64) { held.Add(first+user, title, expiry > horizon) }
-		if !m.visitHoldings(at, some, titles, add) {
+		add := func(user, narrowest int, expiry int64) {
+			for operand := range named.Outwards(narrowest) {
+				held.Add(first+user, operand, expiry > horizon)
+			}
+		}
+		if !m.visitHoldings(at, some, named, add) {
 			return held, false
+		}
+	}
+	for _, one := range samplesOf(m.config.HashKey, named.Operands) {
+		for user, hash := range users {
+			if key, _ := hash.key(); one.Has(key) {
+				held.Add(user, one.operand, true)
+			}
 		}
 	}
 	return held, true
 }
 
-func (m *Machine) visitHoldings(at int64, users []UserHash, titles []string, visit func(user, title int, expiry int64)) (owned bool) {
+// visitHoldings visits the users' memberships in the segments of some operands, each with its narrowest operand.
+func (m *Machine) visitHoldings(at int64, users []UserHash, named *audience.Matcher, visit func(user, narrowest int, expiry int64)) (owned bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	st := m.mu.state
 	ended := max(st.endedBucket(at), st.watermark)
-	asked := make([]*segment, len(titles))
-	for i, title := range titles {
-		asked[i] = st.segments[title]
-	}
+	narrowest := st.narrowestOf(named)
 	var row []table.Membership
 	return st.visitUsers(users, func(user int, key table.Key) {
 		row = st.tableOf(key).AppendRow(row[:0], key)
 		for _, x := range row {
-			s := st.segmentOf(x, ended)
-			if title := slices.Index(asked, s); s != nil && title >= 0 {
-				visit(user, title, st.expiryOf(x.Bucket))
+			if s := st.segmentOf(x, ended); s != nil {
+				visit(user, narrowest(s), st.expiryOf(x.Bucket))
 			}
 		}
 	})
+}
+
+// narrowestOf returns [audience.Matcher.Narrowest] for segments. Without categories, that reads no title.
+func (st *state) narrowestOf(named *audience.Matcher) func(*segment) int {
+	if named.Operands.Has(audience.Category) {
+		return func(s *segment) int { return named.Narrowest(s.title) }
+	}
+	asked := make([]*segment, len(named.Operands))
+	for operand, own := range st.segmentsOf(named) {
+		if own != nil {
+			asked[operand] = own[0]
+		}
+	}
+	return func(s *segment) int { return slices.Index(asked, s) }
 }
 
 // Expiries returns until when each user is in the segment with the same index, or 0. See [Machine.Holdings] for at and owned.

@@ -33,12 +33,21 @@ func TestHoldingsEqualAPlainMap(t *testing.T) {
 
 	const at = noon + 2*3600 - 1
 	s.Count(at+2, []byte("s0")) // another read has seen the next bucket end
-	held, owned := s.Holdings(at, noon+3*3600, users, titles)
+	held, owned := s.Holdings(at, noon+3*3600, users, audience.NewMatcher(audience.Segments(titles...)))
 	for user := range users {
 		for title := range titles {
 			if expiry := expiries[[2]int{user, title}]; !owned || held.Has(user, title) != (expiry > at) || held.Lasts(user, title) != (expiry > noon+3*3600) {
 				t.Fatalf("u%d is in s%d until %d, but at %d: %v, owned %v", user, title, expiry, at, held.Has(user, title), owned)
 			}
+		}
+	}
+	sample := audience.Operand{Kind: audience.Sample, Name: "half", Share: 500_000}
+	held, _ = s.Holdings(at, noon+3*3600, users, audience.NewMatcher(audience.Operands{{Kind: audience.Category, Name: "s1"}, audience.Titled("s10"), sample}))
+	for user := range users {
+		latest := max(expiries[[2]int{user, 1}], expiries[[2]int{user, 10}], expiries[[2]int{user, 11}], expiries[[2]int{user, 12}])
+		got := [...]bool{held.Has(user, 0), held.Lasts(user, 0), held.Has(user, 1), held.Lasts(user, 2)}
+		if got != [...]bool{latest > at, latest > noon+3*3600, expiries[[2]int{user, 10}] > at, fsm.InSample(shardConfig.HashKey, fmt.Append(nil, "u", user), sample)} {
+			t.Fatalf("u%d is in s1* until %d, but at %d: %v", user, latest, at, got)
 		}
 	}
 	for title := range titles {
@@ -55,7 +64,7 @@ func TestPendingCountsTheWritesAfterACursor(t *testing.T) {
 	s := &shard{t: t, replica: newReplica(shardConfig)}
 	s.propose(shardSettings)
 	s.write(noon, put("u1", "a", noon+day), put("u2", "a", noon+day), put("u4", "a", noon+3600), put("u1", "next", noon+day))
-	cursor, titles := s.index, []string{"a", "list", "next"}
+	cursor, titles := s.index, audience.Segments("a", "list", "next")
 	s.write(noon, put("u1", "a", noon+2*day), put("u3", "a", noon+day), put("u3", "other", noon+day), remove("u2", "a"))
 	s.write(noon, fsm.Record{Op: fsm.OpErase, ID: []byte("u9")})
 	s.write(noon, fsm.Record{Op: fsm.OpReplace, Segment: []byte("list"), With: []byte("next"), Number: 1})
@@ -63,6 +72,10 @@ func TestPendingCountsTheWritesAfterACursor(t *testing.T) {
 	want := []audience.Pending{{Members: 2, Additions: 2, Removals: 2}, {Members: 1, Removals: 1, Rewritten: true}, {Removals: 1, Rewritten: true}}
 	if got, _ := s.Pending(noon+3600, cursor, titles, 100); !slices.Equal(got, want) {
 		t.Errorf("%+v, want %+v", got, want)
+	}
+	want = []audience.Pending{{Members: 4, Additions: 3, Removals: 2, Rewritten: true}, {Members: 1, Additions: 1, Removals: 1}}
+	if got, _ := s.Pending(noon+3600, cursor, audience.Operands{{Kind: audience.Category}, {Kind: audience.Category, Name: "o"}}, 100); !slices.Equal(got, want) {
+		t.Errorf("of categories: %+v, want %+v", got, want)
 	}
 	if got, _ := s.Pending(noon, s.index, titles, 0); !slices.Equal(got, []audience.Pending{{Members: 3}, {Members: 1}, {}}) {
 		t.Errorf("of a database that has all: %+v", got)
@@ -80,8 +93,10 @@ func TestAReplicaKnowsOfRewritesUntilThereAreTooMany(t *testing.T) {
 	s.propose(shardSettings)
 	want := func(after uint64, title string, rewritten, known bool) {
 		t.Helper()
-		if r, k := s.Rewritten(after, []string{"other", title}); r != rewritten || k != known {
-			t.Errorf("%s after %d: %v, known %v", title, after, r, k)
+		for _, o := range (audience.Operands{audience.Titled(title), {Kind: audience.Category, Name: title[:1]}}) {
+			if r, k := s.Rewritten(after, audience.Operands{audience.Titled("other"), o}); r != rewritten || k != known {
+				t.Errorf("%s after %d: %v, known %v", o, after, r, k)
+			}
 		}
 	}
 	first := s.index

@@ -26,7 +26,7 @@ func TestTheBoundOfAnIndexFollowsTheShard(t *testing.T) {
 	want := func(m *fsm.Machine, when string, quick bool, users int64) {
 		t.Helper()
 		m.Reclaim(t.Context())
-		q := audience.Query{Expr: audience.Expr{Titles: []string{"first"}}, Now: noon}
+		q := audience.Query{Expr: audience.OfSegment("first"), Now: noon}
 		if got, err := m.Audience(t.Context(), q); err != nil || got.Users != users || m.IsQuickAudience(q.Expr) != quick {
 			t.Errorf("%s: %d users, %v, by the index: %v", when, got.Users, err, m.IsQuickAudience(q.Expr))
 		}

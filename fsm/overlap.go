@@ -32,7 +32,7 @@ func (m *Machine) Overlap(ctx context.Context, now int64, titles []string) (Over
 	if len(titles) == 0 {
 		return Overlap{Index: m.Index()}, nil
 	}
-	s := m.beginScan(now, now, titles, false, overlapTerms)
+	s := m.beginScan(now, now, audience.NewMatcher(audience.Segments(titles...)), false, overlapTerms)
 	if err := s.run(ctx); err != nil {
 		return Overlap{}, err
 	}
@@ -41,7 +41,7 @@ func (m *Machine) Overlap(ctx context.Context, now int64, titles []string) (Over
 
 // IsQuickOverlap reports whether [Machine.Overlap] would read only the users of small segments.
 func (m *Machine) IsQuickOverlap(titles []string) bool {
-	return len(titles) == 0 || m.isQuick(titles, overlapTerms)
+	return len(titles) == 0 || m.isQuick(audience.NewMatcher(audience.Segments(titles...)), overlapTerms)
 }
 
 // overlapTerms returns the intersection of segments with these sizes, and their union without the largest. Neither
@@ -49,7 +49,7 @@ func (m *Machine) IsQuickOverlap(titles []string) bool {
 func overlapTerms(sizes []int64) []audience.Term {
 	all := make([]audience.Term, len(sizes))
 	for i := range all {
-		all[i] = audience.Term{Op: audience.Member, Title: i}
+		all[i] = audience.Term{Op: audience.Member, Operand: i}
 	}
 	largest := slices.Index(sizes, slices.Max(sizes))
 	others := audience.Term{Op: audience.Or, Args: slices.Delete(slices.Clone(all), largest, largest+1)}

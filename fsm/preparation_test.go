@@ -202,7 +202,7 @@ func TestAudienceOutlastsPreparedSplit(t *testing.T) {
 		c.write(3_000)
 	}
 	advance(t, c.PrepareSplit(childNumber, io.Discard), 5)
-	q := audience.Query{Expr: audience.Expr{Titles: c.titles}, Now: c.clock, Rank: true}
+	q := audience.Query{Expr: audience.Expr{Operands: audience.Segments(c.titles...)}, Now: c.clock, Rank: true}
 	var child *shard
 	checkAudience(meddle(t, func() {
 		if child == nil {

@@ -1,6 +1,6 @@
 package fsm
 
-import "slices"
+import "headcount/internal/audience"
 
 // rewritesMax is more titles than a nightly import replaces, with their drafts, while one download lasts.
 const rewritesMax = 1 << 14
@@ -26,13 +26,30 @@ func (r *rewrites) note(index uint64, record *Record) {
 	}
 }
 
-// Rewritten reports whether an entry above the index after has emptied or replaced one of the segments. known is false if
+// Rewritten reports whether an entry above the index after has emptied or replaced a segment of the operands. known is false if
 // this replica cannot tell, because it has not applied all those entries itself or has forgotten them. Unlike
 // [BacklogReader.Read], Rewritten needs no outbox.
-func (m *Machine) Rewritten(after uint64, titles []string) (rewritten, known bool) {
+func (m *Machine) Rewritten(after uint64, operands audience.Operands) (rewritten, known bool) {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
 	r := &m.mu.state.rewrites
-	rewritten = slices.ContainsFunc(titles, func(title string) bool { return r.last[title] > after })
+	rewritten = isChangedAfter(r.last, after, operands)
 	return rewritten, rewritten || r.last != nil && r.after <= after
+}
+
+// isChangedAfter reports whether a segment of the operands has an index above after. last is by title.
+func isChangedAfter(last map[string]uint64, after uint64, operands audience.Operands) bool {
+	for _, o := range operands {
+		if o.Kind == audience.Segment && last[o.Name] > after {
+			return true
+		}
+	}
+	if operands.Has(audience.Category) {
+		for title, index := range last {
+			if index > after && operands.Match(title) {
+				return true
+			}
+		}
+	}
+	return false
 }

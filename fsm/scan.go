@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
 	"sort"
 	"sync"
 	"sync/atomic"
@@ -42,22 +41,24 @@ type scan struct {
 	content uint64       // see [audience.Pass.Content]
 	worked  atomic.Int64 // nanoseconds, by all parts
 	terms   []audience.Term
-	after   uint32         // only memberships that end after this bucket count
-	numbers int            // above the number of every segment
-	watched map[int]uint32 // the numbers of the segments that exist, by title
-	hinted  bool           // all users of the terms are in the leaves of hints
+	named   *audience.Matcher
+	samples []sample
+	after   uint32           // only memberships that end after this bucket count
+	numbers int              // above the number of every segment
+	watched map[int][]uint32 // by operand: the numbers of the segments of which it is the narrowest
+	hinted  bool             // all users of the terms are in the leaves of hints
 	hints   []uint32
 	filters [][]uint32 // each has the hints of all users of the terms too
 
-	sizes  []int64  // by title
+	sizes  []int64  // by operand
 	users  []int64  // by term
 	titles []string // for a ranking: by number; "" for what is not counted
 	counts []int64  // for a ranking: the users of the first term, by number
 }
 
 // beginScan opens the views. The terms may depend on the sizes that the segments have in them.
-func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms func(sizes []int64) []audience.Term) *scan {
-	s := &scan{machine: m, team: pace.Team{Size: len(scanRanges)}, sizes: make([]int64, len(titles)), watched: make(map[int]uint32, len(titles))}
+func (m *Machine) beginScan(now, at int64, named *audience.Matcher, rank bool, terms func(sizes []int64) []audience.Term) *scan {
+	s := &scan{machine: m, team: pace.Team{Size: len(scanRanges)}, named: named, samples: samplesOf(m.config.HashKey, named.Operands)}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	st := m.mu.state
@@ -69,20 +70,14 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 		}
 	}
 
-	segments := make([]*segment, len(titles))
-	s.content = mixAll(st.memberSum)
-	for i, title := range titles {
-		if seg := st.segments[title]; seg != nil {
-			segments[i], s.watched[i] = seg, seg.number
-			s.sizes[i] = seg.live - seg.histogram.Sum(st.histograms, st.readWatermark, s.after)
-			s.content = mixAll(s.content, uint64(i), seg.seed, uint64(s.sizes[i]))
-		}
-	}
+	segments := st.segmentsOf(named)
+	s.watch(st, segments)
 	s.terms = terms(s.sizes)
-	if c, indexed := st.indexesFor(s.terms, segments); indexed {
-		s.hinted, s.hints = true, c.copyHints(st.hints)
-		for _, other := range st.filtersFor(s.terms, segments, c) {
-			s.filters = append(s.filters, other.copyHints(st.hints))
+	indexes := st.indexesOf(named.Operands, segments)
+	if c, indexed := indexes.coverAll(s.terms); indexed {
+		s.hinted, s.hints = true, indexes.copyHints(c)
+		for _, other := range indexes.filtersFor(s.terms, c) {
+			s.filters = append(s.filters, indexes.copyHints(other))
 		}
 	}
 	if rank {
@@ -96,40 +91,32 @@ func (m *Machine) beginScan(now, at int64, titles []string, rank bool, terms fun
 	return s
 }
 
-// indexesFor returns the segments whose indexes have all users of some terms, if following those is worthwhile.
-func (st *state) indexesFor(terms []audience.Term, segments []*segment) (c cover, ok bool) {
-	c = coverOf(audience.Term{Op: audience.Or, Args: terms}, false, segments)
-	return c, c.hints <= int64(st.scanHintsMax())
-}
-
-// filterHintsMax is how many hints of another segment cost as much as the leaf of one.
-const filterHintsMax = 32
-
-// filtersFor returns further covers of an intersection, if they can spare more leaves than their hints cost.
-func (st *state) filtersFor(terms []audience.Term, segments []*segment, chosen cover) (filters []cover) {
-	if len(terms) != 1 || terms[0].Op != audience.And {
-		return nil
-	}
-	room := min(filterHintsMax*chosen.hints, int64(st.scanHintsMax())-chosen.hints)
-	for _, arg := range terms[0].Args {
-		if c := coverOf(arg, false, segments); c.hints <= room && !slices.Equal(c.segments, chosen.segments) {
-			filters, room = append(filters, c), room-c.hints
+// watch notes the numbers, the sizes and the content of the segments, which are by operand.
+func (s *scan) watch(st *state, segments [][]*segment) {
+	s.sizes, s.watched, s.content = make([]int64, len(segments)), make(map[int][]uint32, len(segments)), mixAll(st.memberSum)
+	for operand, own := range segments {
+		for _, seg := range own {
+			size := st.membersAfter(seg, s.after)
+			s.sizes[operand] += size
+			s.content += mixAll(uint64(operand), seg.seed, uint64(size)) // a sum, because replicas number segments differently
+			if s.named.Narrowest(seg.title) == operand {
+				s.watched[operand] = append(s.watched[operand], seg.number)
+			}
 		}
 	}
-	return filters
 }
 
 // isQuick reports whether a scan that began now would follow indexes. See [Machine.beginScan] for the terms.
-func (m *Machine) isQuick(titles []string, terms func(sizes []int64) []audience.Term) bool {
+func (m *Machine) isQuick(named *audience.Matcher, terms func(sizes []int64) []audience.Term) bool {
 	m.mu.RLock()
 	defer m.mu.RUnlock()
-	segments, sizes := make([]*segment, len(titles)), make([]int64, len(titles))
-	for i, title := range titles {
-		if segments[i] = m.mu.state.segments[title]; segments[i] != nil {
-			sizes[i] = segments[i].live
+	segments, sizes := m.mu.state.segmentsOf(named), make([]int64, len(named.Operands))
+	for operand, own := range segments {
+		for _, s := range own {
+			sizes[operand] += s.live
 		}
 	}
-	_, indexed := m.mu.state.indexesFor(terms(sizes), segments)
+	_, indexed := m.mu.state.indexesOf(named.Operands, segments).coverAll(terms(sizes))
 	return indexed
 }
 

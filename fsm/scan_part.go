@@ -15,14 +15,15 @@ const (
 )
 
 // scanPart reads one view for a scan, a few leaves at a time. For the users of these leaves, it makes a bit set of each
-// segment that the terms name, and evaluates the terms on the sets.
+// operand that the terms name, and evaluates the terms on the sets.
 type scanPart struct {
 	scan  *scan
 	view  view
 	hints []uint32 // that are still to be followed
 
-	sieve *table.Sieve // has a set for each title
-	sets  userSets
+	sieve  *table.Sieve // has a set for each operand
+	sets   userSets
+	nested []int // see [audience.Matcher.Nested]
 
 	users, counts []int64 // what this part adds to the scan's users and counts
 }
@@ -36,9 +37,12 @@ func (p *scanPart) run(ctx context.Context) error {
 	}
 	p.sieve, p.sets = table.NewSieve(len(s.sizes), s.numbers, s.after), newUserSets(len(s.sizes))
 	defer p.sieve.Release()
-	for title, number := range s.watched {
-		p.sieve.Watch(title, number)
+	for operand, numbers := range s.watched {
+		for _, number := range numbers {
+			p.sieve.Watch(operand, number)
+		}
 	}
+	p.nested = s.named.Nested()
 	p.users, p.counts = make([]int64, len(s.terms)), make([]int64, len(s.titles))
 	s.noteWork(began)
 	pacer := s.team.Join()
@@ -65,9 +69,7 @@ func (p *scanPart) step() (more bool, err error) {
 			members += l.Len()
 		}
 	}
-	for title := range p.scan.watched {
-		p.sieve.Drain(title, &p.sets.bySegment[title])
-	}
+	p.fillSets()
 	for i, term := range p.scan.terms {
 		found := p.sets.evaluate(term, p.sieve.Users())
 		p.users[i] += found.count(p.sieve.Users())
@@ -77,6 +79,24 @@ func (p *scanPart) step() (more bool, err error) {
 	}
 	p.sieve.Reset()
 	return p.more(), nil
+}
+
+// fillSets finds the users of each operand among those of the sieve. The sieve marks a segment's users only for its narrowest
+// operand, so a category also gets the users of those that it encloses.
+func (p *scanPart) fillSets() {
+	s, users := p.scan, p.sieve.Users()
+	for _, operand := range p.nested {
+		clear((*userSet)(&p.sets.byOperand[s.named.Enclosing(operand)]).of(users))
+	}
+	for operand := range s.watched {
+		p.sieve.Drain(operand, &p.sets.byOperand[operand])
+	}
+	for _, operand := range p.nested {
+		p.sets.unite(s.named.Enclosing(operand), operand, users)
+	}
+	for _, one := range s.samples {
+		p.sieve.Sample(one.Sample, &p.sets.byOperand[one.operand])
+	}
 }
 
 func (p *scanPart) more() bool { return !p.view.Done() && (!p.scan.hinted || len(p.hints) > 0) }

@@ -60,7 +60,7 @@ func (p plainSets) audience(users map[string]bool, titles []string, at int64, ra
 	a := Audience{UsersCount: int64(len(users))}
 	for _, title := range titles {
 		if len(p.members(title, at)) == 0 {
-			a.Empty = append(a.Empty, title)
+			a.Empty = append(a.Empty, audience.Titled(title))
 		}
 	}
 	for _, title := range slices.Sorted(maps.Keys(p)) {

@@ -43,7 +43,7 @@ func (c listingCluster) add(title, prefix string, expiry time.Time) (ids []strin
 }
 
 func (c listingCluster) list(n *Node, r Read, title string) (*memberlists.List, error) {
-	return n.ListMembers(c.t.Context(), r, memberlists.Query{Expr: audience.Expr{Titles: []string{title}}, Limit: 1000})
+	return n.ListMembers(c.t.Context(), r, memberlists.Query{Expr: audience.OfSegment(title), Limit: 1000})
 }
 
 // want checks the first list that each node gives.
@@ -127,7 +127,7 @@ func (c listingCluster) beginDownload(title string) io.Reader {
 	var list *memberlists.List
 	var err error
 	eventually(c.t, "a download", func() bool {
-		list, err = c.nodes["n4"].ListMembers(c.t.Context(), Read{Linearizable: true}, memberlists.Query{Expr: audience.Expr{Titles: []string{title}}})
+		list, err = c.nodes["n4"].ListMembers(c.t.Context(), Read{Linearizable: true}, memberlists.Query{Expr: audience.OfSegment(title)})
 		return err == nil
 	}, func() any { return err })
 	c.t.Cleanup(list.Close)
@@ -181,7 +181,7 @@ func TestAnExclusionIsEmptyOnEveryNodeAtOnce(t *testing.T) {
 		if _, _, err := holders[0].Empty([]byte("unsub")); err != nil {
 			t.Fatal(err)
 		}
-		if empty, err := other.EmptyAmong(current, []byte("ann"), []string{"unsub"}); len(empty) != 1 || err != nil {
+		if empty, err := other.EmptyAmong(current, []byte("ann"), audience.Segments("unsub")); len(empty) != 1 || err != nil {
 			t.Fatalf("%q are empty, %v", empty, err)
 		}
 	}

@@ -33,7 +33,7 @@ type (
 	HistoryParts = read.HistoryParts
 	// Overlap has the counts of some Segments, and those of their Intersection and their Union.
 	Overlap = read.Overlap
-	// Audience is the UsersCount of an expression, its titles that are Empty, and the Segments of a ranking.
+	// Audience is the UsersCount of an expression, its operands that are Empty, and the Segments of a ranking.
 	Audience = read.Audience
 )
 

@@ -378,7 +378,7 @@ func (s *site) wantUsersRefused(words string) {
 		{http.MethodPost, "/users/lookup", `{"IDs":["erased"]}`},
 		{http.MethodPost, "/users/lookup/all", `{"ID":"erased"}`},
 		{http.MethodPost, "/users/lookup/expiries", `{"IDs":["erased"],"titles":["vip"]}`},
-		{http.MethodPost, "/users/lookup/segments", `{"IDs":["erased"],"titles":["vip"],"horizon":0}`},
+		{http.MethodPost, "/users/lookup/segments", `{"IDs":["erased"],"q":"vip","horizon":0}`},
 		{http.MethodGet, "/segments/vip/users?allow_incomplete=true"},
 	} {
 		if err := harness.WantReply(r[0], s.Nodes[0].Base+r[1], r[2], http.StatusServiceUnavailable, words); err != nil {

@@ -161,6 +161,8 @@ func TestCommandsAndTheClientReachEveryRoute(t *testing.T) {
 	run("segments|--format|csv|--counts|--limit|1", 0, "\ufeff.*\n\"sports\",3,,,\r\n")
 	run("segments|--since|2027-01-04", 1, `.*409.*does not reach back to 2027-01-04T00:00:00Z.*`)
 	run("history|--prefix|s|--from|7d|--to|1s", 0, "at,title,usersCount,countedAt\n")
+	run("members|sports|--at|1m|--limit|1", 0, `007\n`)
+	run("members|--saved|fans|--at|1m|--limit|1", 0, `007\n`)
 	run("members|--saved|fans|--allow-empty-exclusions|--allow-incomplete|--format|csv", 0, `id\n007\nann\n`)
 	run("members|sports AND NOT typo|--allow-empty-exclusions|--allow-incomplete|--format|spreadsheet", 0, "\ufeff'id\n\"'007\"\n.*warning: the segment \"typo\" has no members\n")
 	run("saved|of|ann|--allow-empty-exclusions", 0, `fans\n`)

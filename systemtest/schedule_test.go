@@ -26,6 +26,8 @@ var quickTests = harness.Suite{
 	TestAnEmptyExclusionHandsOutNobody,
 	TestAListThatMayLackMembersFails,
 	TestAnExportOfAllMembershipsIsChecked,
+	TestCategoriesAndSamplesEqualAPlainMap,
+	TestCategoriesAndSamplesInASync,
 
 	// Consistency.
 	TestReadYourWrites,

@@ -43,6 +43,10 @@ func TestUpgradeServesMemberLists(t *testing.T) {
 
 		if i == 0 {
 			s.run(importing(t, "ann,a bob,b", "--replace")...).Want(t, 0, "replaced")
+			for _, command := range [][]string{{"saved", "put", "new"}, {"audience"}, {"members"}} {
+				s.run(append(command, "vip AND NOT opt*")...).Want(t, 1, "categories and samples need release 0.8.0 on all nodes")
+				s.run(append(command, "vip AND SAMPLE(1%, x)")...).Want(t, 1, "upgrade or start n2, n3, n4")
+			}
 		}
 
 		erased, optsOut := fmt.Sprint("u", 2*i), fmt.Sprint("u", 2*i+1)
@@ -56,6 +60,10 @@ func TestUpgradeServesMemberLists(t *testing.T) {
 			wantPages(t, n, "vip", members)
 			wantDownload(t, n, "vip AND NOT optout", reachable)
 		}
+	}
+	harness.WaitSaying(t, "saved", "saved", "put", "new", "vip AND NOT opt* AND SAMPLE(100%, x)", "--url", s.Nodes[0].Base)
+	for _, n := range s.Nodes {
+		harness.WaitSaying(t, "5492", "audience", "--saved", "new", "--url", n.Base)
 	}
 	harness.CommandOf(t, old, importing(t, "cy,b", "--replace", "--url", s.Nodes[0].Base)...).Want(t, 0, "replaced")
 	wantPages(t, s.Nodes[0], "a", follow.Set{"ann": 1})

@@ -1,6 +1,7 @@
 package audience_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -13,6 +14,7 @@ func TestCover(t *testing.T) {
 		"a":                              "a",
 		"bb AND a":                       "a",
 		"bb OR a OR bb":                  "a bb",
+		"ccc* AND SAMPLE(1%, a)":         "ccc*",
 		"ccc AND NOT a":                  "ccc",
 		"(a OR bb) AND dddd":             "a bb",
 		"(bb OR ccc) AND dddd":           "dddd",
@@ -25,7 +27,12 @@ func TestCover(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := strings.Join(e.Cover(func(title string) int64 { return int64(len(title)) }), " "); got != want {
+		var cover []string
+		for _, operand := range e.Cover(func(operand int) int64 { return int64(len(e.Operands[operand].Name)) }) {
+			cover = append(cover, e.Operands[operand].Label())
+		}
+		slices.Sort(cover)
+		if got := strings.Join(cover, " "); got != want {
 			t.Errorf("%s is covered by %q, want %q", text, got, want)
 		}
 	}

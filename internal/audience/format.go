@@ -1,6 +1,10 @@
 package audience
 
-import "strings"
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
 
 // String returns the text that [Parse] reads as e. It has only the parentheses that the tree needs, so it is never
 // nested deeper than the text that e came from.
@@ -17,7 +21,7 @@ var (
 
 func (e Expr) write(text *strings.Builder, t Term) {
 	if t.Op == Member {
-		text.WriteString(spell(e.Titles[t.Title]))
+		text.WriteString(e.Operands[t.Operand].String())
 	}
 	for i, arg := range t.Args {
 		if i > 0 || t.Op == Not {
@@ -33,13 +37,29 @@ func (e Expr) write(text *strings.Builder, t Term) {
 	}
 }
 
+// String returns the operand as an expression has it.
+func (o Operand) String() string {
+	switch {
+	case o.Kind == Sample:
+		percent := strconv.FormatFloat(float64(o.Share)/sharePerPercent, 'f', -1, 64)
+		return fmt.Sprintf("SAMPLE(%s%%, %s)", percent, quote(o.Name))
+	case o.Kind == Category && o.Name == "":
+		return "*"
+	case o.Kind == Category:
+		return spell(o.Name) + "*"
+	}
+	return spell(o.Name)
+}
+
 // escaper is enough for a JSON string, because a title has no control characters.
 var escaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
 
 // spell returns a title as a word if it is one, and otherwise in quotes.
 func spell(title string) string {
-	if strings.IndexFunc(title, beginsWord) == 0 && leadingWord(title) == title && kindOfWord(title) == tokenTitle {
+	if strings.IndexFunc(title, beginsWord) == 0 && leadingWord(title) == title && kindOfWord(title) == tokenOperand {
 		return title
 	}
-	return `"` + escaper.Replace(title) + `"`
+	return quote(title)
 }
+
+func quote(name string) string { return `"` + escaper.Replace(name) + `"` }

@@ -1,46 +1,46 @@
 package audience
 
-// Holdings says which of an expression's segments each user of a batch is in, and which of those memberships last beyond
-// some instant. Users are numbered by their position in the batch, and titles as in [Expr.Titles].
+// Holdings says which of an expression's operands each user of a batch is in, and whether that lasts beyond some instant. Users
+// are numbered by their position in the batch, and operands as in [Expr.Operands].
 type Holdings struct {
-	Titles int
-	Bits   []byte // two for each user and title
+	Operands int    `codec:"Titles"`
+	Bits     []byte // two for each user and operand
 }
 
 // NewHoldings returns holdings in which nobody is a member.
-func NewHoldings(users, titles int) Holdings {
-	return Holdings{titles, make([]byte, users*rowBytes(titles))}
+func NewHoldings(users, operands int) Holdings {
+	return Holdings{operands, make([]byte, users*rowBytes(operands))}
 }
 
-func rowBytes(titles int) int { return (titles + 3) / 4 }
+func rowBytes(operands int) int { return (operands + 3) / 4 }
 
 // Row returns the bits of one user, which share no byte with another's.
 func (h Holdings) Row(user int) []byte {
-	size := rowBytes(h.Titles)
+	size := rowBytes(h.Operands)
 	return h.Bits[user*size:][:size]
 }
 
 const isMember, isLasting = 1, 2
 
-// Add makes a user a member.
-func (h Holdings) Add(user, title int, lasts bool) {
+// Add makes a user a member. In a category, it is enough that one membership lasts.
+func (h Holdings) Add(user, operand int, lasts bool) {
 	bits := byte(isMember)
 	if lasts {
 		bits |= isLasting
 	}
-	h.Row(user)[title/4] |= bits << (title % 4 * 2)
+	h.Row(user)[operand/4] |= bits << (operand % 4 * 2)
 }
 
-func (h Holdings) bits(user, title int) byte { return h.Row(user)[title/4] >> (title % 4 * 2) }
+func (h Holdings) bits(user, operand int) byte { return h.Row(user)[operand/4] >> (operand % 4 * 2) }
 
 // Has reports whether a user is a member.
-func (h Holdings) Has(user, title int) bool { return h.bits(user, title)&isMember != 0 }
+func (h Holdings) Has(user, operand int) bool { return h.bits(user, operand)&isMember != 0 }
 
-// Lasts reports whether the user's membership lasts beyond the instant.
-func (h Holdings) Lasts(user, title int) bool { return h.bits(user, title)&isLasting != 0 }
+// Lasts reports whether the user is still a member after the instant.
+func (h Holdings) Lasts(user, operand int) bool { return h.bits(user, operand)&isLasting != 0 }
 
 // Pending holds a segment's size, and counts the writes to the segment that a PostgreSQL snapshot lacks. These counts bound
-// the difference between the segment in memory and in the snapshot.
+// the difference between the segment in memory and in the snapshot. For a category, it holds the sums of its segments.
 type Pending struct {
 	Members   int64
 	Additions int64 // with renewals

@@ -20,13 +20,14 @@ const (
 	reasonControl      = "this title holds a control character: remove it"
 	reasonTitleEmpty   = "this title is empty: use 1 to 128 bytes"
 	reasonTitleLong    = "this title is longer than 128 bytes: use a shorter one"
+	reasonStar         = "a star stands only at the end of a prefix, as in intent:auto:*: put the title in double quotes if the star is part of it"
 )
 
 type tokenKind uint8
 
 const (
 	tokenEnd tokenKind = iota
-	tokenTitle
+	tokenOperand
 	tokenAnd
 	tokenOr
 	tokenNot
@@ -35,9 +36,10 @@ const (
 )
 
 type token struct {
-	kind tokenKind
-	text string // a title without its quotes and escapes, or a keyword as it was written
-	at   int    // offset in bytes
+	kind    tokenKind
+	operand Operand
+	text    string // as it was written
+	at      int    // offset in bytes
 }
 
 // lexer reads one token at a time and keeps the first error. After that, every token is the end.
@@ -67,23 +69,53 @@ func (l *lexer) advance() {
 		t.kind = tokenOpen
 	case first == ')':
 		t.kind = tokenClose
-	case first == '"':
-		t.kind = tokenTitle
-		t.text, length, reason = cutString(rest)
-	case beginsWord(first):
-		t.text = leadingWord(rest)
-		t.kind, length = kindOfWord(t.text), len(t.text)
+	case first == '"' || first == '*' || beginsWord(first):
+		t.kind, t.operand, length, reason = cutOperand(rest)
 	case first == utf8.RuneError && size == 1:
 		reason = reasonUTF8
 	default:
 		reason = adviceFor(first)
 	}
-	if t.kind == tokenTitle && reason == "" {
-		reason = checkTitle(t.text)
-	}
+	t.text = rest[:length]
 	if l.next, l.token = t.at+length, t; reason != "" {
 		l.fail(t.at, reason)
 	}
+}
+
+// cutOperand reads the operand or the keyword at the front of text, where it takes length bytes.
+func cutOperand(text string) (_ tokenKind, _ Operand, length int, reason string) {
+	name, length, reason := cutName(text)
+	written, rest := text[:length], text[length:]
+	switch {
+	case reason != "":
+		return tokenOperand, Operand{}, length, reason
+	case strings.HasPrefix(rest, "*"):
+		return tokenOperand, Operand{Kind: Category, Name: name}, length + 1, checkCategory(name, rest[1:])
+	case strings.EqualFold(written, "SAMPLE") && strings.HasPrefix(strings.TrimSpace(rest), "("):
+		sample, more, reason := cutSample(rest)
+		return tokenOperand, sample, length + more, reason
+	}
+	return kindOfWord(written), Titled(name), length, checkTitle(name)
+}
+
+// cutName reads the JSON string or the word, which may be empty, at the front of text.
+func cutName(text string) (name string, length int, reason string) {
+	if strings.HasPrefix(text, `"`) {
+		return cutString(text)
+	}
+	word := leadingWord(text)
+	return word, len(word), ""
+}
+
+// checkCategory returns what is wrong with the prefix before a star or with the text after it, or "".
+func checkCategory(prefix, rest string) string {
+	switch {
+	case leadingWord(rest) != "" || strings.HasPrefix(rest, "*"):
+		return reasonStar
+	case prefix == "":
+		return ""
+	}
+	return checkTitle(prefix)
 }
 
 func beginsWord(r rune) bool { return r != '-' && inWord(r) }
@@ -105,7 +137,7 @@ func kindOfWord(word string) tokenKind {
 	case strings.EqualFold(word, "NOT"):
 		return tokenNot
 	}
-	return tokenTitle
+	return tokenOperand
 }
 
 // cutString decodes the JSON string at the front of text, where it takes length bytes.
@@ -164,8 +196,8 @@ func adviceFor(r rune) string {
 		return string(r) + " is not an operator: write NOT, as in a AND NOT b" + orQuote
 	case r == ',' || r == ';' || r == '+':
 		return string(r) + " is not an operator: write AND or OR" + orQuote
-	case r == '*' || r == '?':
-		return "there are no wildcards: name each segment" + orQuote
+	case r == '?' || r == '%':
+		return string(r) + " is no wildcard: end a prefix with a star, as in intent:auto:*" + orQuote
 	case strings.ContainsRune("[]{}", r):
 		return string(r) + " does not group: use parentheses" + orQuote
 	case r == '`' || unicode.Is(unicode.Quotation_Mark, r):

@@ -14,7 +14,8 @@ import (
 // tree shows the structure of a term, without the help of [Expr.String].
 func tree(e Expr, t Term) string {
 	if t.Op == Member {
-		return "<" + e.Titles[t.Title] + ">"
+		o := e.Operands[t.Operand]
+		return [...]string{Segment: "", Category: "prefix", Sample: fmt.Sprint(o.Share)}[o.Kind] + "<" + o.Name + ">"
 	}
 	var args []string
 	for _, arg := range t.Args {
@@ -42,6 +43,12 @@ var accepted = []struct{ text, tree, canonical string }{
 	{"geo:de/by_1.5 OR 501 OR Köln OR हिन्दी", "or(<geo:de/by_1.5> <501> <Köln> <हिन्दी>)", "geo:de/by_1.5 OR 501 OR Köln OR हिन्दी"},
 	{`"TV 55\" \\ \u00e9\/\ud83d\ude00\uFFFD"`, "<TV 55\" \\ é/😀\uFFFD>", "\"TV 55\\\" \\\\ é/😀\uFFFD\""},
 	{`"-1" OR " a"`, "or(<-1> < a>)", `"-1" OR " a"`},
+	{"intent:auto:* and not (ads-*)", "and(prefix<intent:auto:> not(prefix<ads->))", "intent:auto:* AND NOT ads-*"},
+	{`"a*" OR a* OR "New York:"* OR "a*"*`, "or(<a*> prefix<a> prefix<New York:> prefix<a*>)", `"a*" OR a* OR "New York:"* OR "a*"*`},
+	{`* OR ""* OR not*`, "or(prefix<> prefix<> prefix<not>)", `* OR * OR "not"*`},
+	{`a AND NOT sample ( 10 % ,"x y" )`, "and(<a> not(100000<x y>))", `a AND NOT SAMPLE(10%, "x y")`},
+	{`a AND (SAMPLE(0.0001%, or) OR SAMPLE(100.000000%,b) OR SAMPLE(33.3333%, b))`, "and(<a> or(1<or> 1000000<b> 333333<b>))", `a AND (SAMPLE(0.0001%, "or") OR SAMPLE(100%, "b") OR SAMPLE(33.3333%, "b"))`},
+	{"SAMPLE AND (sample OR SAMPLE*)", "and(<SAMPLE> or(<sample> prefix<SAMPLE>))", "SAMPLE AND (sample OR SAMPLE*)"},
 }
 
 func TestParse(t *testing.T) {
@@ -79,7 +86,25 @@ var refused = []struct {
 	{"a AND !b", 7, "write NOT"},
 	{"a -b", 3, "AND NOT"},
 	{"a,b", 2, "write AND or OR"},
-	{"ads-*", 5, "no wildcards"},
+	{"ads-?", 5, "end a prefix with a star"},
+	{"ads-%", 5, "end a prefix with a star"},
+	{"a OR intent:*:auto", 6, "only at the end"},
+	{"*auto", 1, "only at the end"},
+	{"ads-**", 1, "only at the end"},
+	{"a * b", 3, "operator is missing"},
+	{`a AND SAMPLE(10, "x")`, 7, "a percentage and a name"},
+	{`a AND SAMPLE(10%)`, 7, "a percentage and a name"},
+	{`a AND SAMPLE(2,5%, x)`, 7, "a percentage and a name"},
+	{`a AND SAMPLE(-1%, x)`, 7, "a percentage and a name"},
+	{`a AND SAMPLE(10%, x y)`, 7, "a percentage and a name"},
+	{`a AND SAMPLE(10%, "x)`, 7, "does not end"},
+	{`a AND SAMPLE(100.1%, x)`, 7, "between 0% and 100%"},
+	{`a AND SAMPLE(0.00001%, x)`, 7, "four decimals"},
+	{`a AND SAMPLE(10%, "")`, 7, "name of this sample"},
+	{`a AND "SAMPLE"(10%, x)`, 15, "operator is missing"},
+	{`SAMPLE(10%, x)`, 1, "narrow a segment down"},
+	{`a AND NOT b OR SAMPLE(10%, x)`, 16, "a sample includes"},
+	{`a AND SAMPLE(1%, x) OR NOT SAMPLE(10%, x)`, 24, "none of its segments"},
 	{"[a OR b]", 1, "use parentheses"},
 	{"'New York'", 1, "straight double quotes"},
 	{"Köln OR “New York”", 9, "straight double quotes"},
@@ -158,13 +183,14 @@ func randomTerm(r *rand.Rand, e *Expr, depth int) (t Term, users uint64) {
 	}
 	if t.Op == Member {
 		i := r.IntN(len(awkwardTitles))
-		if !slices.Contains(e.Titles, awkwardTitles[i]) {
-			e.Titles = append(e.Titles, awkwardTitles[i])
+		o := Operand{Kind: Kind(i % 2), Name: awkwardTitles[i]}
+		if !slices.Contains(e.Operands, o) {
+			e.Operands = append(e.Operands, o)
 		}
 		for u := range uint64(64) {
 			users |= u >> i & 1 << u
 		}
-		return Term{Title: slices.Index(e.Titles, awkwardTitles[i])}, users
+		return Term{Operand: slices.Index(e.Operands, o)}, users
 	}
 	first, users := randomTerm(r, e, depth-1)
 	if t.Args = []Term{first}; t.Op == Not {
@@ -190,7 +216,7 @@ func TestRandomExpressionsAreReadBack(t *testing.T) {
 		var users uint64
 		e.Root, users = randomTerm(r, &e, 5)
 		for u := range 64 {
-			in := func(title int) bool { return u>>slices.Index(awkwardTitles[:], e.Titles[title])&1 == 1 }
+			in := func(title int) bool { return u>>slices.Index(awkwardTitles[:], e.Operands[title].Name)&1 == 1 }
 			if got := e.Root.Includes(in); got != (users>>u&1 == 1) {
 				t.Fatalf("%s includes the user %06b: %v", e, u, got)
 			}
@@ -223,12 +249,12 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		if len(e.Titles) > TitlesMax || e.Root.Includes(inNone) {
+		if len(e.Operands) > TitlesMax || e.Root.Includes(func(int) bool { return false }) {
 			t.Fatalf("%q is accepted", text)
 		}
-		for i, title := range e.Titles {
-			if checkTitle(title) != "" || !utf8.ValidString(title) || slices.Index(e.Titles, title) != i {
-				t.Fatalf("%q has the titles %q", text, e.Titles)
+		for i, o := range e.Operands {
+			if o != (Operand{Kind: Category}) && checkTitle(o.Name) != "" || !utf8.ValidString(o.Name) || slices.Index(e.Operands, o) != i {
+				t.Fatalf("%q has the operands %q", text, e.Operands)
 			}
 		}
 		checkRoundTrip(t, e)

@@ -17,10 +17,9 @@ type Audience struct {
 	Expr audience.Expr
 }
 
-// Within reports whether the audience's name and all of its segment titles begin with a prefix.
+// Within reports whether the audience's name and all of its segments lie within a prefix.
 func (a *Audience) Within(prefix string) bool {
-	outside := func(name string) bool { return !draft.Within(name, prefix) }
-	return prefix == "" || !outside(a.Name) && !slices.ContainsFunc(a.Expr.Titles, outside)
+	return prefix == "" || draft.Within(a.Name, prefix) && a.Expr.Operands.Within(prefix)
 }
 
 // Catalog is all saved audiences, prepared to be evaluated together. It is immutable.
@@ -28,50 +27,59 @@ type Catalog struct {
 	Revision  uint64      // of the document in which one of them last changed
 	Audiences []*Audience // sorted by name
 
-	Titles []string        // of all expressions, each once
-	Terms  []audience.Term // by audience, over Titles
+	Named *audience.Matcher // has the operands of all expressions
+	Terms []audience.Term   // by audience, over those operands
 
-	numbers map[string]int // of Titles
-	covered [][]int        // by title: the audiences that have it in their cover
-
-	excluding map[string]string // by title: the first audience that excludes it
+	numbers   map[audience.Operand]int
+	covered   [][]int  // by operand: the audiences that have it in their cover
+	excluding []string // by operand: the first audience that excludes it
 }
 
 // NewCatalog takes definitions that are sorted by name. It panics on an expression that does not parse.
 func NewCatalog(revision uint64, definitions []Definition) *Catalog {
-	c := &Catalog{Revision: revision, numbers: map[string]int{}, excluding: map[string]string{}}
-	for i, d := range definitions {
+	c := &Catalog{Revision: revision, numbers: map[audience.Operand]int{}}
+	var operands audience.Operands
+	for _, d := range definitions {
 		e, err := audience.Parse(d.Q)
 		if err != nil {
 			panic(fmt.Sprintf("saved: the expression of audience %q: %v (was it saved by a newer version?)", d.Name, err))
 		}
-		c.Audiences, c.Terms = append(c.Audiences, &Audience{d, e}), append(c.Terms, c.renumber(e.Root, e.Titles))
-		for _, title := range e.Cover(func(string) int64 { return 1 }) {
-			c.covered[c.numbers[title]] = append(c.covered[c.numbers[title]], i)
+		for _, o := range e.Operands {
+			if _, known := c.numbers[o]; !known {
+				c.numbers[o], operands = len(operands), append(operands, o)
+			}
 		}
-		for _, title := range e.Excluded() {
-			c.excluding[title] = cmp.Or(c.excluding[title], d.Name)
+		c.Audiences, c.Terms = append(c.Audiences, &Audience{d, e}), append(c.Terms, c.renumber(e.Root, e.Operands))
+	}
+	c.Named, c.covered, c.excluding = audience.NewMatcher(operands), make([][]int, len(operands)), make([]string, len(operands))
+	for i, a := range c.Audiences {
+		for _, own := range a.Expr.Cover(func(int) int64 { return 1 }) {
+			number := c.numbers[a.Expr.Operands[own]]
+			c.covered[number] = append(c.covered[number], i)
+		}
+		for _, o := range a.Expr.Excluded() {
+			c.excluding[c.numbers[o]] = cmp.Or(c.excluding[c.numbers[o]], a.Name)
 		}
 	}
 	return c
 }
 
 // Excluding returns the name of an audience that excludes a segment, or "".
-func (c *Catalog) Excluding(title string) string { return c.excluding[title] }
+func (c *Catalog) Excluding(title string) (name string) {
+	for number := range c.Named.Matching(title) {
+		name = cmp.Or(name, c.excluding[number])
+	}
+	return name
+}
 
-// renumber returns a term over c.Titles, and adds the titles that are new.
-func (c *Catalog) renumber(t audience.Term, titles []string) audience.Term {
+// renumber turns a term over the operands of one expression into one over those of all.
+func (c *Catalog) renumber(t audience.Term, operands audience.Operands) audience.Term {
 	if t.Op == audience.Member {
-		title := titles[t.Title]
-		if _, known := c.numbers[title]; !known {
-			c.numbers[title] = len(c.Titles)
-			c.Titles, c.covered = append(c.Titles, title), append(c.covered, nil)
-		}
-		t.Title = c.numbers[title]
+		t.Operand = c.numbers[operands[t.Operand]]
 	}
 	t.Args = slices.Clone(t.Args)
 	for i, arg := range t.Args {
-		t.Args[i] = c.renumber(arg, titles)
+		t.Args[i] = c.renumber(arg, operands)
 	}
 	return t
 }
@@ -85,20 +93,27 @@ func (c *Catalog) Find(name string) *Audience {
 	return c.Audiences[i]
 }
 
-// Of returns the audiences of a user who is in the segments with these titles, sorted by name. It evaluates only the
-// audiences whose cover (see [audience.Expr.Cover]) has one of the titles.
-func (c *Catalog) Of(titles iter.Seq[string]) (found []*Audience) {
-	in, candidates := make([]uint64, len(c.Titles)/64+1), make([]bool, len(c.Audiences))
+// Of returns the audiences of a user who is in the segments with these titles, sorted by name. inSample says whether the user is
+// in a sample. Of evaluates only the audiences whose cover (see [audience.Expr.Cover]) has one of the segments.
+func (c *Catalog) Of(titles iter.Seq[string], inSample func(audience.Operand) bool) (found []*Audience) {
+	in, candidates := make([]bool, len(c.Named.Operands)), make([]bool, len(c.Audiences))
 	for title := range titles {
-		if number, named := c.numbers[title]; named {
-			in[number/64] |= 1 << (number % 64)
+		for number := range c.Named.Matching(title) {
+			if in[number] {
+				break // and so are the categories around it
+			}
+			in[number] = true
 			for _, i := range c.covered[number] {
 				candidates[i] = true
 			}
 		}
 	}
+	isIn := func(number int) bool {
+		o := &c.Named.Operands[number]
+		return in[number] || o.Kind == audience.Sample && inSample(*o)
+	}
 	for i, is := range candidates {
-		if is && c.Terms[i].Includes(func(number int) bool { return in[number/64]>>(number%64)&1 != 0 }) {
+		if is && c.Terms[i].Includes(isIn) {
 			found = append(found, c.Audiences[i])
 		}
 	}

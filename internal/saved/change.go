@@ -3,7 +3,6 @@ package saved
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"headcount/internal/audience"
 )
@@ -17,23 +16,28 @@ func (c *Catalog) Check(d Definition) (Definition, error) {
 	}
 	d.Created, d.Defined, d.Revision = 0, 0, 0
 	texts, titles := [][3]string{{d.Name, d.Q, d.Description}}, mentions(e.Root)
-	segments := slices.Clone(e.Titles)
+	distinct := make(map[audience.Operand]bool)
+	note := func(e audience.Expr) {
+		for _, o := range e.Operands {
+			distinct[o] = true
+		}
+	}
+	note(e)
 	for _, a := range c.Audiences {
 		if a.Name != d.Name {
 			texts, titles = append(texts, [3]string{a.Name, a.Q, a.Description}), titles+mentions(a.Expr.Root)
-			segments = append(segments, a.Expr.Titles...)
+			note(a.Expr)
 		} else if d.Created = a.Created; a.Expr.String() == e.String() {
 			d.Defined = a.Defined
 		}
 	}
-	slices.Sort(segments)
 	stored, err := json.Marshal(texts)
 	switch {
 	case len(d.Description) > DescriptionBytesMax:
 		err = fmt.Errorf("the description is longer than %d bytes: shorten it", DescriptionBytesMax)
 	case len(d.Q) > ExpressionBytesMax:
 		err = fmt.Errorf("the expression is longer than %d bytes: shorten it", ExpressionBytesMax)
-	case len(slices.Compact(segments)) > SegmentsMax:
+	case len(distinct) > SegmentsMax:
 		err = fmt.Errorf("the saved audiences would name more than %d different segments: shorten or delete some audiences", SegmentsMax)
 	case len(texts) > AudiencesMax:
 		err = fmt.Errorf("%d audiences are saved already: delete one first", AudiencesMax)

@@ -1,19 +1,22 @@
 package saved
 
-import "headcount/internal/wire"
+import (
+	"headcount/internal/audience"
+	"headcount/internal/wire"
+)
 
 // Counts are the counts of all audiences of a catalog, in the form that is sent between nodes and stored with ticks. For
-// each audience they hold the revisions Created and Defined, the number of users, and the titles of its segments that are
-// empty.
+// each audience they hold the revisions Created and Defined, the number of users, and the labels of its segments and
+// categories that are empty.
 type Counts []byte
 
-// Counts encodes the counts of the catalog's audiences. users is indexed like Terms, and sizes like Titles.
+// Counts encodes the counts of the catalog's audiences. users is indexed like Terms, and sizes like the operands of Named.
 func (c *Catalog) Counts(users, sizes []int64) (counts Counts) {
 	for i, a := range c.Audiences {
 		var empty []byte
-		for _, title := range a.Expr.Titles {
-			if sizes[c.numbers[title]] == 0 {
-				empty = wire.AppendText(empty, title)
+		for _, o := range a.Expr.Operands {
+			if o.Kind != audience.Sample && sizes[c.numbers[o]] == 0 {
+				empty = wire.AppendText(empty, o.Label())
 			}
 		}
 		counts = wire.AppendText(wire.Append(counts, a.Created, a.Defined, uint64(users[i])), empty)

@@ -10,7 +10,7 @@ const (
 	ExpressionBytesMax  = 64 << 10
 	BytesMax            = 512 << 10 // of names, expressions and descriptions, as JSON
 	TitlesMax           = 20_000    // a title counts each time that it is named
-	SegmentsMax         = 5000      // distinct titles
+	SegmentsMax         = 5000      // distinct titles; here too, a category or a sample counts as one
 )
 
 // Definition is a saved audience, as the cluster's document has it.
@@ -29,7 +29,7 @@ type Definition struct {
 // Count is the size of a saved audience.
 type Count struct {
 	Users int64
-	Empty []string // the titles without members, in the order of the expression
+	Empty []string // the labels of the segments and categories without members, in the order of the expression
 	AsOf  int64    // Unix seconds: it has every write that was acknowledged before
 }
 

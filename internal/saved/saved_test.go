@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"headcount/internal/audience"
 )
 
 func catalogOf(n int, q func() string, description string) *Catalog {
@@ -19,17 +21,20 @@ func catalogOf(n int, q func() string, description string) *Catalog {
 func TestAUserIsInTheAudiencesThatIncludeThem(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	title := func() string { return fmt.Sprint("s", r.IntN(150)) }
-	forms := []string{"%s OR %s OR %s", "NOT %s AND (%s OR %s)", "%s AND %s OR %s", "NOT (NOT %s OR %s AND %s)"}
+	forms := []string{"%s OR %s OR %s", "NOT %s AND (%s OR %s)", "%s AND %s OR %s", "NOT (NOT %s OR %s AND %s)", "%s* AND NOT %s* OR %s AND SAMPLE(50%%, in)", "%s* AND NOT %s OR %s* AND SAMPLE(50%%, out)"}
 	c := catalogOf(200, func() string { return fmt.Sprintf(forms[r.IntN(len(forms))], title(), title(), title()) }, "")
 	for segments := range 100 {
 		titles := []string{"unnamed"}
 		for range segments {
 			titles = append(titles, title())
 		}
+		inSample := func(o audience.Operand) bool { return o.Kind == audience.Sample && o.Name == "in" }
 		want := slices.DeleteFunc(slices.Clone(c.Audiences), func(a *Audience) bool {
-			return !a.Expr.Root.Includes(func(i int) bool { return slices.Contains(titles, a.Expr.Titles[i]) })
+			return !a.Expr.Root.Includes(func(i int) bool {
+				return inSample(a.Expr.Operands[i]) || slices.ContainsFunc(titles, a.Expr.Operands[i].Matches)
+			})
 		})
-		if got := c.Of(slices.Values(titles)); !slices.Equal(got, want) {
+		if got := c.Of(slices.Values(titles), inSample); !slices.Equal(got, want) {
 			t.Fatalf("a user of %v is in %d audiences, want %d", titles, len(got), len(want))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"headcount/internal/audience"
+	"headcount/internal/draft"
 )
 
 // hold gives the table and the cluster their memberships. Each is a title of one letter, followed by an ID.
@@ -160,5 +161,40 @@ func TestWritesDuringADownloadExcuseNoMissingRow(t *testing.T) {
 	f.cluster.pending["a"] = audience.Pending{Additions: 1000}
 	if _, err := io.ReadAll(l.Stream(CSV)); err == nil || len(f.cluster.differing) != 1 {
 		t.Errorf("%v, and %q differ", err, f.cluster.differing)
+	}
+}
+
+func TestACategoryThatLacksRowsIsRefused(t *testing.T) {
+	f := newFixture(t)
+	for name, c := range map[string]struct {
+		rows, memory, after string
+		additions           int64
+		refused             bool
+	}{
+		"equal":                      {rows: "a1 b1 b2", memory: "a1 b1 b2"},
+		"a lost user":                {rows: "a1 b1", memory: "a1 b1 b2", refused: true},
+		"a user on the way":          {rows: "a1 b1", memory: "a1 b1 b2", additions: 1},
+		"a lost segment":             {rows: "a1", memory: "a1 b2", refused: true},
+		"a row lost before the rest": {rows: "b1 b2", memory: "a1 b1 b2", after: "1", refused: true},
+		"the rest of a list":         {rows: "a1 b1 b2", memory: "a1 b1 b2", after: "1"},
+	} {
+		f.hold(c.rows, c.memory)
+		f.cluster.pending = map[string]audience.Pending{"": {Additions: c.additions}}
+		if _, err := f.list("*", c.after, 10); errors.Is(err, ErrDiffers) != c.refused || f.cluster.differing != nil {
+			t.Errorf("%s: %v, and %q differ", name, err, f.cluster.differing)
+		}
+	}
+}
+
+func TestOnlyADraftsRowsLeaveACategoryEmpty(t *testing.T) {
+	f := newFixture(t)
+	f.fill(draft.First().Title("a:1"), 3)
+	f.fill(draft.First().Title("b:1"), 3)
+	f.fill("b:2", 3)
+	tx := must(f.conn.Begin(t.Context()))
+	for prefix, want := range map[string]bool{"a:": false, "b:": true, "_": false, "": true} {
+		if got := must(HasRows(t.Context(), tx, audience.Operand{Kind: audience.Category, Name: prefix})); got != want {
+			t.Errorf("%s* has rows: %v", prefix, got)
+		}
 	}
 }

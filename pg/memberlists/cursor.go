@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/errgroup"
 
+	"headcount/internal/audience"
 	"headcount/pg/pgurl"
 )
 
@@ -18,8 +19,8 @@ const fetchRowsMax = 10_000
 // cursor turns the rows of a plan into users. It allocates nothing for an ordinary row.
 type cursor struct {
 	*selection
-	numbers map[string]int // of the titles
-	sorts   bool
+	narrowest map[string]int // by title: remembers [audience.Matcher.Narrowest]
+	sorts     bool
 
 	batch, spare *batch
 	isRead       bool // the batch has the last rows
@@ -39,11 +40,16 @@ func (s *selection) open(ctx context.Context, p plan) (c *cursor, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading the table: %w", err)
 	}
-	c = &cursor{selection: s, sorts: sorts, numbers: make(map[string]int), batch: new(batch), spare: new(batch)}
-	for i, title := range s.Expr.Titles {
-		c.numbers[title] = i
+	return &cursor{selection: s, sorts: sorts, narrowest: make(map[string]int), batch: new(batch), spare: new(batch)}, nil
+}
+
+func (c *cursor) operandOf(title []byte) int {
+	operand, known := c.narrowest[string(title)]
+	if !known {
+		operand = c.named.Narrowest(string(title))
+		c.narrowest[string(title)] = operand
 	}
-	return c, nil
+	return operand
 }
 
 // fetch reads count rows, checks the users that they complete, and calls take for those who are listed.
@@ -73,7 +79,9 @@ func (c *cursor) read(ctx context.Context, count int) error {
 	c.batch, c.spare = c.spare, c.batch
 	b := c.batch
 	fetched, err := pgurl.EachBinaryRow(ctx, c.tx, fmt.Sprintf(`FETCH %d FROM members`, count), func(values [][]byte) error {
-		b.add(values[0], row{c.numbers[string(values[1])], pgurl.ExpiryOf(values[2])})
+		if operand := c.operandOf(values[1]); operand != audience.None { // a category's prefix finds drafts too
+			b.add(values[0], row{operand, pgurl.ExpiryOf(values[2])})
+		}
 		return nil
 	})
 	if c.sorts && hasState(err, limitExceeded) {
@@ -101,14 +109,14 @@ func (c *cursor) walkInstead(ctx context.Context) error {
 		return fmt.Errorf("reading the table: %w", err)
 	}
 	c.sorts = false
-	_, err := c.open(ctx, plan{walked: c.Expr.Titles})
+	_, err := c.open(ctx, plan{walked: c.stored()})
 	return err
 }
 
-// row is a membership in the segment whose title has this number.
+// row is a membership in a segment, with the narrowest operand of that.
 type row struct {
-	title  int
-	expiry int64
+	operand int
+	expiry  int64
 }
 
 // batch holds the users whose rows are complete, and one more whose rows may go on in the next fetch.

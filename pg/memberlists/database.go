@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"golang.org/x/sync/semaphore"
 
+	"headcount/internal/audience"
 	"headcount/internal/wait"
 	"headcount/pg/pglayout"
 	"headcount/pg/pgurl"
@@ -146,7 +147,7 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 
 	var v View
 	l := &List{allowIncomplete: q.AllowIncomplete}
-	tx, err := db.await(ctx, l, incarnation, q.Expr.Titles, func(p pglayout.Progress) (err error) {
+	tx, err := db.await(ctx, l, incarnation, q.Expr.Operands, func(p pglayout.Progress) (err error) {
 		v, err = judge(ctx, p)
 		return err
 	})
@@ -181,7 +182,7 @@ func (db *Database) List(ctx context.Context, q Query, incarnation string, judge
 
 // await returns a snapshot that judge accepts, or after waitMax one that the list admits. It holds no connection between its
 // attempts.
-func (db *Database) await(ctx context.Context, l *List, incarnation string, titles []string, judge func(pglayout.Progress) error) (pgx.Tx, error) {
+func (db *Database) await(ctx context.Context, l *List, incarnation string, operands audience.Operands, judge func(pglayout.Progress) error) (pgx.Tx, error) {
 	for began, pause := time.Now(), pauseMin; ; pause = min(2*pause, pauseMax) {
 		isLast := time.Since(began) > waitMax
 		var has pglayout.Copy
@@ -206,7 +207,7 @@ func (db *Database) await(ctx context.Context, l *List, incarnation string, titl
 			err = l.admit(err)
 		}
 		if err == nil {
-			err = RequireWhole(ctx, tx, titles)
+			err = RequireWhole(ctx, tx, operands)
 		}
 		if err == nil {
 			return tx, nil

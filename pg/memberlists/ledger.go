@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/audience"
 	"headcount/pg/pglayout"
 	"headcount/pg/pgurl"
 )
@@ -33,11 +34,21 @@ func (db *Database) DropReceipts(ctx context.Context, receipts []pglayout.Receip
 	return db.pool.Transact(ctx, pgurl.Tx{}, func(tx pgx.Tx) error { return pglayout.DropReceipts(ctx, tx, receipts) })
 }
 
-// RequireWhole returns an [ErrBehind] if one of the segments is only partly emptied or replaced in the transaction's snapshot.
-func RequireWhole(ctx context.Context, tx pgx.Tx, titles []string) error {
-	ledger, err := pglayout.ReadLedger(ctx, tx, titles...)
-	if half := ledger.Incomplete(); err == nil && half != nil {
-		return fmt.Errorf("%w: segment %q is only partly emptied or replaced there", ErrBehind, half[0])
+// RequireWhole returns an [ErrBehind] if a segment of the operands is only partly emptied or replaced in the transaction's snapshot.
+// No operands stand for all segments.
+func RequireWhole(ctx context.Context, tx pgx.Tx, operands audience.Operands) error {
+	var titles []string // none: all
+	if !operands.Has(audience.Category) {
+		titles = operands.Names(audience.Segment)
 	}
-	return err
+	ledger, err := pglayout.ReadLedger(ctx, tx, titles...)
+	if err != nil {
+		return err
+	}
+	for _, title := range ledger.Incomplete() {
+		if len(operands) == 0 || operands.Match(title) {
+			return fmt.Errorf("%w: segment %q is only partly emptied or replaced there", ErrBehind, title)
+		}
+	}
+	return nil
 }

@@ -3,8 +3,10 @@
 //
 //	database.go    a node's connections, and the wait for a snapshot that will do
 //	plan.go        chooses the query from the sizes of the segments
+//	sql.go         writes it
 //	cursor.go      fetches its rows, a batch at a time
 //	check.go       evaluates the expression for each user of a batch, by the rows and by memory
+//	memberships.go evaluates it by the rows
 //	tally.go       finds out at the end whether lag explains where the two have differed
 //	incomplete.go  says why a list may lack members
 //	quarantine.go  finds the segments of which PostgreSQL has refused writes
@@ -33,6 +35,10 @@ type Query struct {
 	After string // only greater IDs
 	Limit int    // of a page; 0: all, as a stream
 
+	// Later is a time in Unix seconds, or 0. The list then has only those of today's users who will be in the audience then too,
+	// if nothing more is written. So nobody is listed whose opt-out has yet to expire.
+	Later int64
+
 	AllowEmptyExclusions bool // see [audience.Expr.CheckExclusions]
 	AllowIncomplete      bool // [Database.List] sets [List.Differs] in place of returning an [ErrIncomplete]
 }
@@ -42,7 +48,7 @@ func (q Query) CheckExclusions(sizes map[string]int64) error {
 	if q.AllowEmptyExclusions {
 		return nil
 	}
-	return q.Expr.CheckExclusions(func(title string) bool { return sizes[title] > 0 })
+	return q.Expr.CheckExclusions(func(o audience.Operand) bool { return o.SizeIn(sizes) > 0 })
 }
 
 // View is the information from the cluster that a list needs besides PostgreSQL's rows, such as the time and the sizes of
@@ -55,7 +61,7 @@ type View struct {
 	Sizes       map[string]int64 // of the expression's segments; nil leaves the plan to PostgreSQL
 	Memberships int64            // of all segments; only pages need it
 
-	// Both are nil if PostgreSQL alone decides.
+	// Both are nil if PostgreSQL alone decides, which it cannot for a sample or for [Query.Later].
 	Memory  Memory
 	Auditor Auditor
 
@@ -91,7 +97,9 @@ type selection struct {
 	View
 	tx    pgx.Tx
 	table pglayout.State
-	began int64 // Unix seconds: no write of the snapshot is later
+	named *audience.Matcher
+	sizes []int64 // by operand, as in [View.Sizes]
+	began int64   // Unix seconds: no write of the snapshot is later
 
 	// horizon is the end of a bucket. Memberships that end by then are listed, but not compared with their rows: those may be
 	// deleted once they have expired.
@@ -100,7 +108,7 @@ type selection struct {
 
 	lastID    string  // of the users who were read; a new cursor goes on after it
 	exhausted bool    // all rows have been read and checked
-	tallies   []tally // by the number of the title
+	tallies   []tally // by operand
 }
 
 func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, error) {
@@ -108,7 +116,10 @@ func newSelection(ctx context.Context, tx pgx.Tx, q Query, v View) (*selection, 
 	s := &selection{Query: q, View: v, tx: tx, table: table, began: v.Now(), lastID: q.After}
 	s.At = cmp.Or(v.At, s.began)
 	s.horizon = v.horizonAt(s.began)
-	s.tallies = make([]tally, len(q.Expr.Titles))
+	s.named, s.tallies = audience.NewMatcher(q.Expr.Operands), make([]tally, len(q.Expr.Operands))
+	for _, o := range q.Expr.Operands {
+		s.sizes = append(s.sizes, o.SizeIn(v.Sizes))
+	}
 	return s, err
 }
 

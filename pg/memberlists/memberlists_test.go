@@ -16,6 +16,7 @@ import (
 
 	"headcount/internal/audience"
 	"headcount/internal/csvsafe"
+	"headcount/internal/draft"
 	"headcount/internal/record"
 	"headcount/internal/testenv/bouncer"
 	"headcount/pg/pglayout"
@@ -47,30 +48,41 @@ func (f *fixture) compareWithSets(random *rand.Rand) {
 		ids = append(ids, fmt.Sprint("u", i))
 	}
 	slices.Sort(ids)
-	titles, now := []string{"a", "b", "NULL", "it's {@after}"}, f.view.Now()
-	held, ending := map[[2]string]bool{}, map[[2]string]bool{}
+	titles, now := []string{"a", "b", "NULL", "it's {@after}", "b_1", `b%\`, "bx1", draft.First().Title("b")}, f.view.Now()
+	held, ending, lasting := map[[2]string]bool{}, map[[2]string]bool{}, map[[2]string]bool{}
 	var rows [][]any
 	for _, id := range ids {
 		for _, title := range titles {
 			expiry := []int64{0, now - 9e6, now - 30, now - 29, now + 100, record.Never}[random.IntN(6)]
 			held[[2]string{id, title}] = expiry > now || expiry == now-29 && random.IntN(2) == 0 // or it was written too late
 			ending[[2]string{id, title}] = expiry < now
+			lasting[[2]string{id, title}] = expiry == record.Never
 			if expiry > 0 {
 				rows = append(rows, []any{id, title, time.Unix(expiry, 0)})
 			}
 		}
 	}
 	must(f.conn.CopyFrom(f.Context(), pgx.Identifier{"users"}, []string{"id", "segment", "expired_segment"}, pgx.CopyFromRows(rows)))
-	f.cluster = &plainCluster{held: held, ending: ending, pending: map[string]audience.Pending{}}
+	f.cluster = &plainCluster{held: held, ending: ending, lasting: lasting, pending: map[string]audience.Pending{}}
 
-	expressions := []string{"a", "nobody", "a OR b OR NULL", "a AND b", "a AND NOT a", `(a OR "it's {@after}") AND NOT (b AND NULL)`}
-	for _, expression := range slices.Repeat(expressions, 6) {
+	expressions := []string{
+		"a", "nobody", "a OR b OR NULL", "a AND b", "a AND NOT a", `(a OR "it's {@after}") AND NOT (b AND NULL)`,
+		"b*", "b* AND NOT b_*", `a AND NOT "b%\\"*`, "* AND NOT b", "b_* AND a OR bx1 AND NOT b_1", "b AND b*", "a AND NOT SAMPLE(50%, x) OR b_* AND SAMPLE(50%, x)",
+	}
+	for _, expression := range slices.Repeat(expressions, 5) {
+		f.later = []int64{0, 0, now + 86400}[random.IntN(3)]
 		for _, title := range titles {
 			f.view.Sizes[title] = []int64{0, 5, 1e6}[random.IntN(3)]
 		}
 		e := must(audience.Parse(expression))
 		want := slices.DeleteFunc(slices.Clone(ids), func(id string) bool {
-			return !e.Root.Includes(func(title int) bool { return held[[2]string{id, e.Titles[title]}] })
+			includedBy := func(members map[[2]string]bool) bool {
+				return e.Root.Includes(func(operand int) bool {
+					o := e.Operands[operand]
+					return o.Kind == audience.Sample && inSample(id) || slices.ContainsFunc(titles, func(title string) bool { return o.Matches(title) && members[[2]string{id, title}] })
+				})
+			}
+			return !includedBy(held) || f.later != 0 && !includedBy(lasting)
 		})
 		limit := []int{7, 40, max(1, len(want))}[random.IntN(3)]
 		for rest, after := want, ""; ; rest, after = rest[limit:], rest[limit-1] {
@@ -109,6 +121,7 @@ func TestPostgresFollowsThePlan(t *testing.T) {
 	for expression, want := range map[string][3]int{ // scans of the primary key, scans of the other index, sorts
 		"big": {1, 0, 0}, "tiny": {0, 1, 1}, "big AND tiny": {1, 1, 1}, "big AND NOT tiny": {2, 0, 0},
 		"big OR large OR tiny": {2, 1, 1}, "(big OR tiny) AND NOT large": {2, 1, 1},
+		"b*": {1, 0, 0}, "t*": {0, 1, 1}, "t* AND NOT l*": {3, 1, 1}, "* AND NOT large": {1, 0, 0},
 	} {
 		tx := must(f.conn.Begin(t.Context()))
 		s := must(newSelection(t.Context(), tx, Query{Expr: must(audience.Parse(expression)), Limit: 10}, f.view))

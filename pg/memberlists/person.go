@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 
+	"headcount/internal/audience"
 	"headcount/pg/pglayout"
 	"headcount/pg/pgurl"
 )
@@ -30,7 +31,7 @@ func (db *Database) Person(ctx context.Context, id []byte, incarnation string, j
 	defer cancel()
 	defer context.AfterFunc(db.ctx, cancel)()
 
-	noTitle := []string{""} // the rows of a segment that a recovery has left half replaced are held like any others
+	noTitle := audience.Segments("") // the rows of a segment that a recovery has left half replaced are held like any others
 	tx, err := db.await(ctx, new(List), incarnation, noTitle, func(p pglayout.Progress) error { return judge(ctx, p) })
 	if err != nil {
 		return Person{}, err

@@ -6,6 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/audience"
 	"headcount/pg/pgurl"
 )
 
@@ -53,22 +54,26 @@ func (db *Database) Quarantined(ctx context.Context) ([]Quarantined, error) {
 // searchedRowsMax bounds what a list reads of the table, which has no index of segments. With more rows, every list may lack members.
 const searchedRowsMax = 250_000
 
-const sqlIsQuarantined = `
-SELECT count(*) > $2::bigint OR bool_or(segment = ANY ($1::bytea[]) AND (expiry IS NULL OR expiry > date_part('epoch', now()))) IS TRUE
-FROM (SELECT segment, expiry FROM quarantine LIMIT $2::bigint + 1) AS searched`
+const sqlQuarantinedSegments = `
+SELECT segment, count(*), bool_or(expiry IS NULL OR expiry > date_part('epoch', now()))
+FROM (SELECT segment, expiry FROM quarantine LIMIT $1::bigint + 1) AS searched GROUP BY segment`
 
 // checkQuarantine returns [ErrQuarantine] if PostgreSQL has refused writes of the list's segments. The audit misses them before
 // the last page, and among pending writes. A refused erasure concerns no list, because memory keeps that user out.
 func (s *selection) checkQuarantine(ctx context.Context) error {
-	var titles [][]byte
-	for _, title := range s.Expr.Titles {
-		titles = append(titles, []byte(title))
-	}
-	var found bool
-	if err := s.tx.QueryRow(ctx, sqlIsQuarantined, pgx.QueryExecModeExec, titles, searchedRowsMax).Scan(&found); err != nil {
+	var title []byte
+	var count, searched int64
+	var isLive, found bool
+	rows, _ := s.tx.Query(ctx, sqlQuarantinedSegments, pgx.QueryExecModeExec, searchedRowsMax) // the rows have the error too
+	_, err := pgx.ForEachRow(rows, []any{&title, &count, &isLive}, func() error {
+		searched += count
+		found = found || isLive && s.named.Narrowest(string(title)) != audience.None
+		return nil
+	})
+	if err != nil {
 		return fmt.Errorf("reading the table quarantine: %w", err)
 	}
-	if found {
+	if found || searched > searchedRowsMax {
 		return ErrQuarantine
 	}
 	return nil

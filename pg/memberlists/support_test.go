@@ -7,7 +7,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +56,7 @@ type fixture struct {
 	cluster *plainCluster // nil: the rows decide
 
 	allowEmpty, allowIncomplete bool
+	later                       int64
 }
 
 func newFixture(t *testing.T) *fixture { return newFixtureWith(t, "") }
@@ -92,10 +92,10 @@ func (f *fixture) fill(title string, users int64) {
 }
 
 func (f *fixture) list(expression, after string, limit int) (*List, error) {
-	q, view := Query{must(audience.Parse(expression)), after, limit, f.allowEmpty, f.allowIncomplete}, f.view
+	q, view := Query{must(audience.Parse(expression)), after, limit, f.later, f.allowEmpty, f.allowIncomplete}, f.view
 	view.Auditor = new(plainCluster)
 	if f.cluster != nil {
-		f.cluster.titles = q.Expr.Titles
+		f.cluster.operands, f.cluster.later = q.Expr.Operands, f.later
 		view.Memory, view.Auditor = f.cluster, f.cluster
 	}
 	return f.db.List(f.Context(), q, "cluster", func(context.Context, pglayout.Progress) (View, error) { return view, nil })
@@ -109,48 +109,62 @@ type plainCluster struct {
 	replaced bool
 	down     error
 
-	titles    []string // of the present list
+	lasting map[[2]string]bool // those that last beyond [Query.Later]
+
+	operands  audience.Operands // of the present list
+	later     int64
 	withheld  int
 	differing []string
 }
 
-func (c *plainCluster) Holdings(_ context.Context, ids [][]byte, _ int64) (audience.Holdings, error) {
-	held := audience.NewHoldings(len(ids), len(c.titles))
+// inSample stands for the cluster's choice.
+func inSample(id string) bool { return id[len(id)-1]%2 == 0 }
+
+func (c *plainCluster) Holdings(_ context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
+	held, users := audience.NewHoldings(len(ids), len(c.operands)), map[string]int{}
 	for user, id := range ids {
-		for number, title := range c.titles {
-			if c.held[[2]string{string(id), title}] {
-				held.Add(user, number, !c.ending[[2]string{string(id), title}])
+		users[string(id)] = user
+	}
+	for number, o := range c.operands {
+		for id, user := range users {
+			if o.Kind == audience.Sample && inSample(id) {
+				held.Add(user, number, true)
+			}
+		}
+		for key, isHeld := range c.held {
+			if user, asked := users[key[0]]; asked && isHeld && o.Matches(key[1]) {
+				held.Add(user, number, horizon == c.later && c.lasting[key] || horizon != c.later && !c.ending[key])
 			}
 		}
 	}
 	return held, c.down
 }
 
-func (c *plainCluster) size(title string) (members int64) {
+func (c *plainCluster) size(o audience.Operand) (members int64) {
 	for key, held := range c.held {
-		if held && key[1] == title && !c.ending[key] {
+		if held && o.Matches(key[1]) && !c.ending[key] {
 			members++
 		}
 	}
 	return members
 }
 
-func (c *plainCluster) Pending(_ context.Context, titles []string, _ int64, _ int) (all []audience.Pending, _ error) {
+func (c *plainCluster) Pending(_ context.Context, operands audience.Operands, _ int64, _ int) (all []audience.Pending, _ error) {
 	if c.pending == nil {
 		return nil, nil
 	}
-	for _, title := range titles {
-		p := c.pending[title]
-		p.Members = c.size(title)
+	for _, o := range operands {
+		p := c.pending[o.Name]
+		p.Members = c.size(o)
 		all = append(all, p)
 	}
 	return all, nil
 }
 
-func (c *plainCluster) Sizes(_ context.Context, titles []string) (map[string]int64, error) {
+func (c *plainCluster) Sizes(_ context.Context, operands audience.Operands) (map[string]int64, error) {
 	sizes := map[string]int64{}
 	for key := range c.held {
-		if slices.Contains(titles, key[1]) {
+		if operands.Match(key[1]) {
 			sizes[key[1]]++
 		}
 	}

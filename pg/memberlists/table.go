@@ -46,7 +46,11 @@ func (t *Table) Check(rows []compare.Row, held []int64, take func(r compare.Row,
 			t.tallies[r.Segment] = found
 		}
 		isMember := held[i] > 0
-		found.note(r.Expiry > t.horizon, held[i] > t.horizon, !isMember && r.Expiry > now+expirySlack)
+		var lasting int64
+		if r.Expiry > t.horizon {
+			lasting = 1
+		}
+		found.note(lasting, held[i] > t.horizon, !isMember && r.Expiry > now+expirySlack)
 		if !isMember && r.Expiry > now {
 			t.withheld[r.Segment]++
 		} else if err := take(r, isMember); err != nil {
@@ -95,7 +99,7 @@ func (t *Table) Audit(ctx context.Context, withExpired bool, replaced func(ctx c
 
 func (t *Table) pending(ctx context.Context) (map[string]*audience.Pending, error) {
 	titles := slices.Collect(maps.Keys(t.tallies))
-	pending, err := t.view.Auditor.Pending(ctx, titles, t.horizon, PendingOfStream)
+	pending, err := t.view.Auditor.Pending(ctx, audience.Segments(titles...), t.horizon, PendingOfStream)
 	if err != nil {
 		return nil, fmt.Errorf("the rows could not be checked against the cluster: %w", err)
 	}

@@ -37,7 +37,7 @@ func TestWhatMakesATableIncomplete(t *testing.T) {
 		for id := range strings.FieldsSeq(c.memory) {
 			cluster.held[[2]string{id, "a"}] = true
 		}
-		view := View{Now: func() int64 { return now }, BucketSeconds: 60, Sizes: map[string]int64{"a": cluster.size("a"), drafted: 1}, Auditor: cluster}
+		view := View{Now: func() int64 { return now }, BucketSeconds: 60, Sizes: map[string]int64{"a": cluster.size(audience.Titled("a")), drafted: 1}, Auditor: cluster}
 		table := must(NewTable(t.Context(), view))
 		var rows []compare.Row
 		var held []int64

@@ -5,15 +5,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
 	"headcount/internal/audience"
 )
 
 // Auditor distinguishes the lag of the copy from a real difference, and keeps track of the differences.
 type Auditor interface {
-	// Pending returns an element for each title, or nil if rowsMax records of the outboxes do not tell.
-	Pending(ctx context.Context, titles []string, horizon int64, rowsMax int) ([]audience.Pending, error)
+	// Pending returns an element for each operand, or nil if rowsMax records of the outboxes do not tell.
+	Pending(ctx context.Context, operands audience.Operands, horizon int64, rowsMax int) ([]audience.Pending, error)
 	// Differs is told of segments in which PostgreSQL is wrong.
 	Differs(ctx context.Context, titles []string)
 }
@@ -32,29 +30,29 @@ func (s *selection) pending(ctx context.Context) ([]audience.Pending, error) {
 	} else if s.exhausted {
 		rowsMax = pendingOfLastPage
 	}
-	return s.Auditor.Pending(ctx, s.Expr.Titles, s.horizon, rowsMax)
+	return s.Auditor.Pending(ctx, s.Expr.Operands, s.horizon, rowsMax)
 }
 
 // tally is how the rows of a segment that a list has read compare with memory. Except for surplus, it leaves out what ends by
 // the horizon.
+//
+// Of a category, memory says only whether a user is in any of its segments. That confirms all of the user's rows in them.
 type tally struct {
 	rows      int64
-	confirmed int64 // have a row, and are members
-	missing   int64 // are members without one, and were found through another segment
-	surplus   int64 // have an unexpired row, and are no members
+	confirmed int64 // rows of members
+	missing   int64 // members without one, who were found through another segment
+	surplus   int64 // users who have an unexpired row, and are no members
 
 	whole bool // rows counts all of the segment's
 	// surplusIsHarmless says that a row without a membership neither takes a user out of the list, nor can hide a missing row.
 	surplusIsHarmless bool
 }
 
-func (t *tally) note(hasRow, isMember, isSurplus bool) {
-	if hasRow {
-		t.rows++
-	}
+func (t *tally) note(rows int64, isMember, isSurplus bool) {
+	t.rows += rows
 	switch {
-	case isMember && hasRow:
-		t.confirmed++
+	case isMember && rows > 0:
+		t.confirmed += rows
 	case isMember:
 		t.missing++
 	case isSurplus:
@@ -76,11 +74,11 @@ func (t *tally) differs(atStart, atEnd *audience.Pending) bool {
 }
 
 // figuresOf returns an element of a result of [Auditor.Pending], or nil.
-func figuresOf(pending []audience.Pending, title int) *audience.Pending {
+func figuresOf(pending []audience.Pending, operand int) *audience.Pending {
 	if pending == nil {
 		return nil
 	}
-	return &pending[title]
+	return &pending[operand]
 }
 
 // audit ends a list, and returns [ErrDiffers] for a difference that lag does not explain. Every member is in a segment of the
@@ -92,9 +90,9 @@ func (s *selection) audit(ctx context.Context) error {
 			return err
 		}
 	}
-	withoutLag := make([]audience.Pending, len(s.Expr.Titles))
-	for i, title := range s.Expr.Titles {
-		withoutLag[i].Members = s.Sizes[title]
+	withoutLag := make([]audience.Pending, len(s.sizes))
+	for i, size := range s.sizes {
+		withoutLag[i].Members = size
 	}
 	if s.differing(withoutLag) == nil {
 		return nil
@@ -104,20 +102,20 @@ func (s *selection) audit(ctx context.Context) error {
 	if err != nil && s.atStart == nil {
 		return fmt.Errorf("the list could not be checked against the cluster: %w", err)
 	}
-	if titles := s.differing(pending); titles != nil {
-		s.Auditor.Differs(ctx, titles)
+	if differing := s.differing(pending); differing != nil {
+		s.Auditor.Differs(ctx, differing.Names(audience.Segment)) // which segment of a category it is, only a check can tell
 		return ErrDiffers
 	}
 	return nil
 }
 
-func (s *selection) differing(atEnd []audience.Pending) (titles []string) {
-	for i, title := range s.Expr.Titles {
-		if s.tallies[i].differs(figuresOf(s.atStart, i), figuresOf(atEnd, i)) {
-			titles = append(titles, title)
+func (s *selection) differing(atEnd []audience.Pending) (operands audience.Operands) {
+	for i, o := range s.Expr.Operands {
+		if o.Kind != audience.Sample && s.tallies[i].differs(figuresOf(s.atStart, i), figuresOf(atEnd, i)) {
+			operands = append(operands, o)
 		}
 	}
-	return titles
+	return operands
 }
 
 // countedRowsMax bounds the rows that the end of a list counts, so that PostgreSQL takes no more than a few seconds.
@@ -128,18 +126,18 @@ const countedRowsMax = 2_000_000
 // refused surplus rows.
 func (s *selection) completeTallies(ctx context.Context) error {
 	cover, excluded := s.cover(), s.Expr.Excluded()
-	for i, title := range s.Expr.Titles {
-		s.tallies[i].surplusIsHarmless = s.After == "" && !slices.Contains(excluded, title)
+	for i, o := range s.Expr.Operands {
+		s.tallies[i].surplusIsHarmless = s.After == "" && !slices.Contains(excluded, o)
 	}
 	if s.After != "" && s.rowsOf(cover) > countedRowsMax {
 		return nil
 	}
-	for _, title := range cover {
-		t := &s.tallies[slices.Index(s.Expr.Titles, title)]
+	for _, operand := range cover {
+		t := &s.tallies[operand]
 		if s.After != "" {
-			var earlier int64
-			sql := `SELECT count(*) FROM users WHERE segment = $1 AND id || '' <= $2::text AND ` + s.table.Unexpired(`to_timestamp($3::bigint)`)
-			if err := s.tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, title, s.After, s.horizon).Scan(&earlier); err != nil {
+			condition := `id || '' <= @after::text AND ` + s.table.Unexpired(`to_timestamp(@horizon::bigint)`)
+			earlier, err := countRows(ctx, s.tx, s.Expr.Operands[operand], condition, parameters{"after": s.After, "horizon": s.horizon})
+			if err != nil {
 				return fmt.Errorf("counting the rows of earlier pages: %w", err)
 			}
 			t.rows += earlier

@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"headcount/client"
+	"headcount/internal/audience"
 	"headcount/pg/compare"
 )
 
@@ -21,11 +22,25 @@ func Expiries(ctx context.Context, headcount *client.Client, rows []compare.Row)
 	for i, expiry := range held {
 		expiries[i] = int64(expiry)
 	}
-	return expiries, ExplainUnknownPath(err)
+	return expiries, explainUnknownPath(err)
 }
 
-// ExplainUnknownPath completes the error of a request that checks rows.
-func ExplainUnknownPath(err error) error {
+// Holdings asks which operands of an expression each user is in. Its answer includes all acknowledged writes.
+func Holdings(ctx context.Context, headcount *client.Client, ids []string, e audience.Expr, horizon int64) (audience.Holdings, error) {
+	held := audience.NewHoldings(len(ids), len(e.Operands))
+	bits, err := headcount.SegmentBits(ctx, ids, e.String(), client.UnixSeconds(horizon), client.Linearizable())
+	if err != nil {
+		return held, explainUnknownPath(err)
+	}
+	if len(bits) != len(held.Bits) {
+		return held, fmt.Errorf("a node has answered with %d bytes for %d users", len(bits), len(ids))
+	}
+	held.Bits = bits
+	return held, nil
+}
+
+// explainUnknownPath completes the error of a request that checks rows.
+func explainUnknownPath(err error) error {
 	if p, ok := errors.AsType[*client.Problem](err); ok && p.Status == http.StatusNotFound {
 		return fmt.Errorf("%w; upgrade the nodes to the release of this command, and let proxies pass the paths under /users/lookup/", err)
 	}

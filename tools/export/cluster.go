@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"headcount/client"
+	"headcount/internal/audience"
 	"headcount/internal/finding"
 	"headcount/pg/memberlists"
 	"headcount/tools/pgread"
@@ -49,7 +50,11 @@ func (x *exporter) followCluster(ctx context.Context, deadline time.Time) error 
 	if err != nil {
 		return err
 	}
-	x.memory = newMemory(x.headcount, status.Cluster.Incarnation, cmp.Or(x.Expression, client.Quote(title)), x.query.Expr.Titles)
+	asked := x.query.Expr
+	if x.isWholeTable() {
+		asked = audience.OfSegment(title)
+	}
+	x.memory = newMemory(x.headcount, status.Cluster.Incarnation, asked)
 	x.view.Memory, x.view.Auditor = x.memory, x.memory
 
 	whole := time.Now() // the copy will have all earlier writes
@@ -69,8 +74,8 @@ func (x *exporter) followCluster(ctx context.Context, deadline time.Time) error 
 	if len(forecast.Points) == 0 {
 		return errors.New("the node's reply lacks the cluster's time: check --url")
 	}
-	asked := time.Now()
-	x.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(asked)/time.Second) }
+	answered := time.Now()
+	x.view.Now = func() int64 { return int64(forecast.Points[0].At) + int64(time.Since(answered)/time.Second) }
 	x.view.At = x.view.Now() - int64(time.Since(whole)/time.Second)
 	return nil
 }
@@ -85,12 +90,15 @@ func (x *exporter) readSizes(ctx context.Context) (title string, _ error) {
 	for _, c := range counts {
 		title, x.view.Sizes[c.Title] = c.Title, int64(c.UsersCount)
 	}
-	for _, title = range x.query.Expr.Titles {
+	for _, prefix := range x.query.Expr.Operands.Names(audience.Category) {
+		title = cmp.Or(prefix, title)
+	}
+	for _, title = range x.query.Expr.Operands.Names(audience.Segment) {
 		if x.view.Sizes[title] == 0 {
 			_, _ = x.headcount.Count(ctx, title) // for the node's warning, which knows the names of saved audiences
 		}
 	}
-	return title, x.noteEmpty(x.view.Sizes)
+	return title, x.noteEmpty(func(o audience.Operand) bool { return o.SizeIn(x.view.Sizes) > 0 })
 }
 
 // checkFindings refuses what a node refuses of a list, by the findings that describe the same state.
@@ -99,7 +107,7 @@ func (x *exporter) checkFindings(findings []client.Finding) error {
 		finding.PostgresDiffers: memberlists.ErrDiffers, finding.PostgresGap: memberlists.ErrGap,
 	}
 	for _, f := range findings {
-		if !x.isWholeTable() && !mayConcern(f, x.query.Expr.Titles) {
+		if !x.isWholeTable() && !mayConcern(f, x.query.Expr.Operands) {
 			continue
 		}
 		if code := finding.Code(f.Code); code == finding.SegmentIncomplete || code == finding.ResyncNeeded {
@@ -113,15 +121,15 @@ func (x *exporter) checkFindings(findings []client.Finding) error {
 }
 
 // mayConcern reports whether a finding names one of the segments, or does not name all that it is about.
-func mayConcern(f client.Finding, titles []string) bool {
+func mayConcern(f client.Finding, operands audience.Operands) bool {
 	if f.MoreSegments || len(f.Segments) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(titles, func(title string) bool { return slices.Contains(f.Segments, title) })
+	return slices.ContainsFunc(f.Segments, operands.Match)
 }
 
 func (x *exporter) concerns(title string) bool {
-	return x.isWholeTable() || slices.Contains(x.query.Expr.Titles, title)
+	return x.isWholeTable() || x.query.Expr.Operands.Match(title)
 }
 
 // checkCopy asks a node whether PostgreSQL has taken all the writes that the export has waited for. Findings come too late for that.

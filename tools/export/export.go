@@ -67,7 +67,7 @@ type Options struct {
 // exporter is one run of the command.
 type exporter struct {
 	Options
-	query     memberlists.Query // without titles for all memberships
+	query     memberlists.Query // without operands for all memberships
 	database  *pgx.Conn
 	headcount *client.Client // nil with NoWait
 	warned    string         // all warnings so far
@@ -91,7 +91,10 @@ func Run(ctx context.Context, o Options) (err error) {
 			return fmt.Errorf("reading the expression: %w", err)
 		}
 	}
-	if slices.ContainsFunc(x.query.Expr.Titles, draft.OfClient) {
+	if o.NoWait && x.query.Expr.Operands.Has(audience.Sample) {
+		return errors.New("only the cluster knows who is in a sample: leave out --no-wait")
+	}
+	if slices.ContainsFunc(x.query.Expr.Operands.Names(audience.Segment), draft.OfClient) {
 		return errors.New("the temporary segment of an import cannot be exported: export the segment once the import has replaced it")
 	}
 	if x.database, err = pgurl.Connect(ctx, o.DSN); err != nil {
@@ -184,14 +187,14 @@ func (x *exporter) warn(warning string) {
 	}
 }
 
-// noteEmpty refuses an empty exclusion, and warns of the other segments of the expression that have no members.
-func (x *exporter) noteEmpty(sizes map[string]int64) error {
-	if err := x.query.CheckExclusions(sizes); err != nil {
+// noteEmpty refuses an empty exclusion, and warns of the expression's other segments and categories that have no members.
+func (x *exporter) noteEmpty(hasMembers func(audience.Operand) bool) error {
+	if err := x.query.Expr.CheckExclusions(hasMembers); err != nil && !x.AllowEmptyExclusions {
 		return err
 	}
-	for _, title := range x.query.Expr.Titles {
-		if sizes[title] == 0 && !strings.Contains(x.warned, strconv.Quote(title)) {
-			x.warn(fmt.Sprintf("the segment %q has no members", title))
+	for _, o := range x.query.Expr.Operands {
+		if o.Kind != audience.Sample && !hasMembers(o) && !strings.Contains(x.warned, strconv.Quote(o.Label())) {
+			x.warn(o.Phrase() + " has no members")
 		}
 	}
 	return nil

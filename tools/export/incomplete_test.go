@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"headcount/client"
+	"headcount/internal/audience"
 )
 
 func TestWhichFindingsConcernAnExport(t *testing.T) {
@@ -18,7 +19,7 @@ func TestWhichFindingsConcernAnExport(t *testing.T) {
 		{client.Finding{MoreSegments: true, Message: `["a"]`}, true},
 		{client.Finding{Message: `in the segments ["a" "b"], so`}, true},
 	} {
-		if got := mayConcern(c.finding, []string{"optout"}); got != c.want {
+		if got := mayConcern(c.finding, audience.Segments("optout")); got != c.want {
 			t.Errorf("%+v: %v", c.finding, got)
 		}
 	}

@@ -13,8 +13,7 @@ import (
 type memory struct {
 	headcount   *client.Client
 	incarnation string
-	expression  string
-	titles      []string // of the expression
+	expr        audience.Expr
 
 	version  client.Version // of the last answer to Replaced
 	copied   client.Version // that the export has waited for
@@ -22,8 +21,8 @@ type memory struct {
 	withheld int
 }
 
-func newMemory(headcount *client.Client, incarnation, expression string, titles []string) *memory {
-	return &memory{headcount: headcount, incarnation: incarnation, expression: expression, titles: titles}
+func newMemory(headcount *client.Client, incarnation string, e audience.Expr) *memory {
+	return &memory{headcount: headcount, incarnation: incarnation, expr: e}
 }
 
 func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (audience.Holdings, error) {
@@ -31,18 +30,26 @@ func (m *memory) Holdings(ctx context.Context, ids [][]byte, horizon int64) (aud
 	for user, id := range ids {
 		names[user] = string(id)
 	}
-	bits, err := m.headcount.SegmentBits(ctx, names, m.titles, client.UnixSeconds(horizon), client.Linearizable())
-	return audience.Holdings{Titles: len(m.titles), Bits: bits}, dial.ExplainUnknownPath(err)
+	return dial.Holdings(ctx, m.headcount, names, m.expr, horizon)
 }
 
-func (m *memory) Sizes(ctx context.Context, titles []string) (map[string]int64, error) {
-	sizes := make(map[string]int64, len(titles))
-	for _, title := range titles {
+func (m *memory) Sizes(ctx context.Context, operands audience.Operands) (map[string]int64, error) {
+	sizes := make(map[string]int64, len(operands))
+	for _, title := range operands.Names(audience.Segment) {
 		count, err := m.headcount.Count(ctx, title, client.Linearizable())
 		if err != nil {
 			return nil, err
 		}
 		sizes[title] = int64(count)
+	}
+	for _, prefix := range operands.Names(audience.Category) {
+		counts, err := m.headcount.Counts(ctx, client.Prefix(prefix), client.Linearizable())
+		if err != nil {
+			return nil, err
+		}
+		for _, c := range counts {
+			sizes[c.Title] = int64(c.UsersCount)
+		}
 	}
 	return sizes, nil
 }
@@ -50,7 +57,7 @@ func (m *memory) Sizes(ctx context.Context, titles []string) (map[string]int64, 
 // Replaced reports whether a segment of the expression was emptied or replaced since the previous call of Replaced. The
 // first call must therefore come before the wait for PostgreSQL to catch up.
 func (m *memory) Replaced(ctx context.Context) (bool, error) {
-	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expression, m.version)
+	replaced, latest, err := m.headcount.ReplacedSince(ctx, m.expr.String(), m.version)
 	m.version = latest
 	return replaced, err
 }
@@ -84,13 +91,17 @@ func (m *memory) replacedSinceSnapshot(ctx context.Context, title string) (bool,
 	return replaced, err
 }
 
-func (m *memory) Pending(ctx context.Context, titles []string, horizon int64, _ int) (all []audience.Pending, _ error) {
-	figures, err := m.headcount.PendingSince(ctx, titles, m.snapshot(), client.UnixSeconds(horizon))
-	if err != nil || len(figures) < len(titles) {
+func (m *memory) Pending(ctx context.Context, operands audience.Operands, horizon int64, _ int) (all []audience.Pending, _ error) {
+	texts := make([]string, len(operands))
+	for i, o := range operands {
+		texts[i] = o.String()
+	}
+	figures, err := m.headcount.PendingSince(ctx, texts, m.snapshot(), client.UnixSeconds(horizon))
+	if err != nil || len(figures) < len(texts) {
 		return nil, err
 	}
-	for _, title := range titles {
-		p := figures[title]
+	for _, text := range texts {
+		p := figures[text]
 		all = append(all, audience.Pending{Members: int64(p.UsersCount), Additions: int64(p.Additions), Removals: int64(p.Removals), Rewritten: p.Replaced})
 	}
 	return all, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"headcount/internal/audience"
 	"headcount/internal/draft"
 	"headcount/internal/pipeline"
 	"headcount/internal/timeparse"
@@ -52,16 +53,14 @@ func (x *exporter) checkSnapshot(ctx context.Context, tx pgx.Tx) error {
 	if !x.NoWait {
 		return x.admit(x.checkCopy(ctx))
 	}
-	found := make(map[string]int64) // 1 for a segment that has members
-	for _, title := range x.query.Expr.Titles {
-		var rows int64
-		const sql = `SELECT count(*) FROM (SELECT FROM users WHERE segment = $1 AND expired_segment > now() LIMIT 1) AS one`
-		if err := tx.QueryRow(ctx, sql, pgx.QueryExecModeExec, title).Scan(&rows); err != nil {
-			return fmt.Errorf("looking for members of %q: %w", title, err)
+	found := make(map[audience.Operand]bool)
+	for _, o := range x.query.Expr.Operands {
+		var err error
+		if found[o], err = memberlists.HasRows(ctx, tx, o); err != nil {
+			return err
 		}
-		found[title] = rows
 	}
-	return x.noteEmpty(found)
+	return x.noteEmpty(func(o audience.Operand) bool { return found[o] })
 }
 
 // checkCursors returns [errHalfChanged] if a snapshot is from the middle of a change to a large segment: NOT would let users
@@ -88,7 +87,7 @@ func (x *exporter) checkCursors(ctx context.Context, tx pgx.Tx) error {
 	if x.memory != nil {
 		x.memory.noteCursors(last, has.Progress)
 	}
-	return memberlists.RequireWhole(ctx, tx, x.query.Expr.Titles)
+	return memberlists.RequireWhole(ctx, tx, x.query.Expr.Operands)
 }
 
 // writeUsers returns how many users the audience had.

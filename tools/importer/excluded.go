@@ -7,6 +7,7 @@ import (
 
 	"headcount/client"
 	"headcount/internal/audience"
+	"headcount/tools/dial"
 	"headcount/tools/display"
 )
 
@@ -53,18 +54,17 @@ func (m *importer) takeOutExcluded(ctx context.Context, e audience.Expr, title s
 }
 
 func (m *importer) removeExcluded(ctx context.Context, e audience.Expr, title string, ids []string) (removed int64, _ error) {
-	users, err := m.headcount.Users(ctx, ids, client.Linearizable())
+	held, err := dial.Holdings(ctx, m.headcount, ids, e, 0)
 	if err != nil {
 		return 0, err
 	}
 	var removals []client.Change
 	excluded := e.Excluded()
-	for _, user := range users {
-		isIn := func(title string) bool {
-			return slices.ContainsFunc(user.Segments, func(s client.UserSegment) bool { return s.Title == title })
-		}
-		if slices.ContainsFunc(excluded, isIn) && !e.Root.Includes(func(number int) bool { return isIn(e.Titles[number]) }) {
-			removals = append(removals, client.Change{Membership: client.Membership{ID: user.ID, Segment: title}, Remove: true})
+	for user, id := range ids {
+		isIn := func(operand int) bool { return held.Has(user, operand) }
+		isExcluded := slices.ContainsFunc(excluded, func(o audience.Operand) bool { return isIn(slices.Index(e.Operands, o)) })
+		if isExcluded && !e.Root.Includes(isIn) {
+			removals = append(removals, client.Change{Membership: client.Membership{ID: id, Segment: title}, Remove: true})
 		}
 	}
 	result, err := m.headcount.WriteAll(ctx, slices.Values(removals))

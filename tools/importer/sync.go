@@ -32,16 +32,16 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 	if err != nil {
 		return err
 	}
-	e, _ := audience.Parse(saved.Expression) // the cluster has parsed it
-	if slices.Contains(e.Titles, title) {
+	e, err := audience.Parse(saved.Expression)
+	if err != nil {
+		return fmt.Errorf("reading the expression of %q, which may need a newer release of this command: %w", name, err)
+	}
+	if e.Operands.Match(title) {
 		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
 	}
-	for _, part := range e.Titles {
-		if slices.Contains(e.Excluded(), part) {
-			continue // the node refuses the list if it is empty
-		}
-		if count, err := m.headcount.Count(ctx, part, client.Linearizable()); err == nil && count == 0 {
-			m.say("warning: the segment %q, which the audience names, has no members", part)
+	for _, o := range e.Operands {
+		if !slices.Contains(e.Excluded(), o) && m.isEmpty(ctx, o) { // the node refuses the list if an excluded one is
+			m.say("warning: %s, which the audience names, has no members", o.Phrase())
 		}
 	}
 	if members, equal := isInSync(ctx, o, e, title, listing); equal {
@@ -59,6 +59,19 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 		}
 		return err
 	})
+}
+
+// isEmpty reports whether a segment or a category is known to have no members.
+func (m *importer) isEmpty(ctx context.Context, o audience.Operand) bool {
+	switch o.Kind {
+	case audience.Segment:
+		count, err := m.headcount.Count(ctx, o.Name, client.Linearizable())
+		return err == nil && count == 0
+	case audience.Category:
+		counts, err := m.headcount.Counts(ctx, client.Prefix(o.Name), client.Linearizable())
+		return err == nil && !slices.ContainsFunc(counts, func(c client.SegmentCount) bool { return o.Matches(c.Title) })
+	}
+	return false
 }
 
 // comparisonMax is longer than a node lets an audience wait and run.
@@ -104,7 +117,7 @@ func isCopyUndoubted(ctx context.Context, headcount *client.Client, e audience.E
 	}
 	progress, err := headcount.CopyProgress(ctx, client.AtLeast(version))
 	concernsThem := func(q client.QuarantinedSegment) bool {
-		return q.Segment == "" || q.Segment == title || slices.Contains(e.Titles, q.Segment)
+		return q.Segment == "" || q.Segment == title || e.Operands.Match(q.Segment)
 	}
 	return err == nil && progress.Stage == client.CopyDone && !slices.ContainsFunc(progress.Quarantined, concernsThem)
 }

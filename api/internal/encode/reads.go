@@ -41,7 +41,7 @@ func Audience(dst []byte, counted node.Audience, ranking Segments) []byte {
 	if ranking != nil {
 		dst = ranking.Append(append(dst, `,"segments":`...))
 	}
-	return append(array(append(dst, `,"emptySegments":`...), counted.Empty, Text), '}')
+	return append(array(append(dst, `,"emptySegments":`...), counted.Empty.Labels(), Text), '}')
 }
 
 // User appends a user with the memberships of the segments that have a prefix.

@@ -55,7 +55,7 @@ const (
 	Read    = Consistency | MaxAge | Version
 	Page    = Prefix | After
 	Listing = Search | Sort | Order | Offset | Limit | Figures | Format | Since
-	Members = Read | Limit | After | MemberFormat | AllowEmpty | AllowIncomplete
+	Members = Read | At | Limit | After | MemberFormat | AllowEmpty | AllowIncomplete
 	Changes = Limit | After | Segment | Wait | Since | Change | FeedOrder | MemberFormat | AllowIncomplete
 )
 

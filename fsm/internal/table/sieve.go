@@ -2,6 +2,7 @@ package table
 
 import (
 	"encoding/binary"
+	"slices"
 	"sync"
 	"unsafe"
 )
@@ -33,7 +34,7 @@ type Sieve struct {
 	offset []uint32 // in marks, by the number of a segment
 
 	// Of the leaf that is being read. There are too few registers to keep these in variables.
-	mask, buckets, segments, least, segmentShift, userShift, width uint64
+	mask, buckets, segments, ended, segmentShift, userShift, width uint64
 }
 
 // sieves spares a scan of a few leaves the allocation of an offset for every segment.
@@ -43,7 +44,7 @@ var sieves = sync.Pool{New: func() any { return new(Sieve) }}
 // if they end after a bucket.
 func NewSieve(sets, numbers int, after uint32) *Sieve {
 	s := sieves.Get().(*Sieve)
-	// The segments that are in no set share the first marks, which nobody reads.
+	// The segments that are in no set, and the memberships that do not count, share the first marks, which nobody reads.
 	*s = Sieve{after: after, marks: zeroed(s.marks, (1+sets)*marksBytesUsual), stride: marksBytesUsual, offset: zeroed(s.offset, numbers)}
 	return s
 }
@@ -56,7 +57,7 @@ func (s *Sieve) Release() {
 	sieves.Put(s)
 }
 
-// Watch makes a set collect the users of a segment.
+// Watch makes a set collect the users of a segment. A set may have many segments, but a segment only one set.
 func (s *Sieve) Watch(set int, segment uint32) { s.offset[segment] = uint32((1 + set) * s.stride) }
 
 // Users returns how many users the sieve has.
@@ -67,7 +68,7 @@ func (s *Sieve) begin(l Leaf) (end int) {
 	h := l.header()
 	s.mask, s.buckets, s.segments = h.mask(), h.bucketMask(), h.segmentMask()
 	s.segmentShift, s.userShift, s.width = uint64(h.segmentShift), uint64(h.userShift), uint64(h.width)
-	s.least = min(uint64(max(int64(s.after)+1-int64(h.base), 0)), h.finite())
+	s.ended = min(uint64(max(int64(s.after)+1-int64(h.base), 0)), h.finite()) - 1 // -1 if all count
 	return h.offset(int(h.words))
 }
 
@@ -102,15 +103,29 @@ func (s *Sieve) mark(l Leaf, marks unsafe.Pointer) {
 	for at, last := headerBytes, s.begin(l)-width; at <= last; at += 4 * width {
 		a, b, c, d := l.load(at), l.load(min(at+width, last)), l.load(min(at+2*width, last)), l.load(min(at+3*width, last))
 		ofA, ofB, ofC, ofD := s.markOf(marks, a), s.markOf(marks, b), s.markOf(marks, c), s.markOf(marks, d)
-		*ofA, *ofB, *ofC, *ofD = s.counts(a), s.counts(b), s.counts(c), s.counts(d)
+		*ofA, *ofB, *ofC, *ofD = true, true, true, true
 	}
 }
 
 func (s *Sieve) markOf(marks unsafe.Pointer, word uint64) *bool {
-	return (*bool)(unsafe.Add(marks, uint64(s.offset[word>>(s.segmentShift&63)&s.segments])+word&s.mask>>(s.userShift&63)))
+	set := uint64(s.offset[word>>(s.segmentShift&63)&s.segments])
+	counts := uint64(int64(s.ended-word&s.buckets) >> 63) // all bits, or none
+	return (*bool)(unsafe.Add(marks, set&counts+word&s.mask>>(s.userShift&63)))
 }
 
-func (s *Sieve) counts(word uint64) bool { return word&s.buckets >= s.least }
+// Sample makes a bit set of the users who are in a sample.
+func (s *Sieve) Sample(sample Sample, to *Set) {
+	user, bits := uint(0), uint64(0)
+	for _, l := range s.leaves {
+		for _, low := range slices.Backward(l.keys()) {
+			bits = bits>>1 | sample.topBit(low)
+			if user++; user%64 == 0 {
+				to[user/64-1] = bits
+			}
+		}
+	}
+	to[user/64] = bits >> (64 - user%64)
+}
 
 // Drain moves the users of a set into a bit set. It must be called for every set that is watched, before Reset.
 func (s *Sieve) Drain(set int, to *Set) {
@@ -142,7 +157,7 @@ func (s *Sieve) count(l Leaf, in unsafe.Pointer, counts []int64) {
 	for at, end := headerBytes, s.begin(l); at < end; at += int(s.width) {
 		word := l.load(at)
 		add := int64(*(*byte)(unsafe.Add(in, word&s.mask>>(s.userShift&63))))
-		if word&s.buckets < s.least {
+		if int64(word&s.buckets) <= int64(s.ended) {
 			add = 0
 		}
 		counts[word>>(s.segmentShift&63)&s.segments] += add

@@ -8,7 +8,7 @@ import (
 
 // Answers returns the right results of queries, for a population whose lifetimes count from the instant filled, in Unix
 // seconds. Expiries are exact here, so an instant after the first expiry must be a multiple of the cluster's bucket width.
-// It visits every user once, which takes some seconds at full size.
+// It visits every user once, which takes some seconds at full size. Only a cluster knows who is in a sample, so here nobody is.
 func (p *Population) Answers(filled int64, queries ...audience.Query) []audience.Result {
 	counters := make([]*counter, len(queries))
 	for i, q := range queries {
@@ -44,20 +44,25 @@ func (p *Population) Sizes() []int64 {
 // counter answers one query, user by user.
 type counter struct {
 	root    audience.Term
-	elapsed int64 // a membership counts if its lifetime is longer
-	places  []int // by segment: its index in the expression's titles, or -1
+	elapsed int64   // a membership counts if its lifetime is longer
+	places  [][]int // by segment: the operands that stand for it
 
-	in    []bool // by title of the expression: whether the present user is in it
+	in    []bool // by operand: whether the present user is in it
 	users int64
-	sizes []int64 // by title of the expression
+	sizes []int64 // by operand
 	ranks []int64 // by segment; nil: not asked for
 }
 
 func (p *Population) newCounter(q audience.Query, filled int64) *counter {
-	titles := q.Expr.Titles
-	c := &counter{root: q.Expr.Root, elapsed: max(q.Now, q.At) - filled, in: make([]bool, len(titles)), sizes: make([]int64, len(titles))}
-	for _, title := range p.Titles {
-		c.places = append(c.places, slices.Index(titles, title))
+	operands := q.Expr.Operands
+	c := &counter{root: q.Expr.Root, elapsed: max(q.Now, q.At) - filled, in: make([]bool, len(operands)), sizes: make([]int64, len(operands))}
+	c.places = make([][]int, len(p.Titles))
+	for segment, title := range p.Titles {
+		for place, o := range operands {
+			if o.Matches(title) {
+				c.places[segment] = append(c.places[segment], place)
+			}
+		}
 	}
 	if q.Rank {
 		c.ranks = make([]int64, len(p.Titles))
@@ -69,9 +74,11 @@ func (p *Population) newCounter(q audience.Query, filled int64) *counter {
 func (c *counter) add(memberships []Membership) {
 	clear(c.in)
 	for _, m := range memberships {
-		if place := c.places[m.Segment]; place >= 0 && m.Lifetime > c.elapsed {
-			c.in[place] = true
-			c.sizes[place]++
+		for _, place := range c.places[m.Segment] {
+			if m.Lifetime > c.elapsed {
+				c.in[place] = true
+				c.sizes[place]++
+			}
 		}
 	}
 	if !slices.Contains(c.in, true) || !c.holds(c.root) {
@@ -89,7 +96,7 @@ func (c *counter) add(memberships []Membership) {
 func (c *counter) holds(t audience.Term) bool {
 	switch t.Op {
 	case audience.Member:
-		return c.in[t.Title]
+		return c.in[t.Operand]
 	case audience.Not:
 		return !c.holds(t.Args[0])
 	case audience.Or:

@@ -97,14 +97,14 @@ func TestAnswersEqualPlainSets(t *testing.T) {
 	const filled = 1_800_000_000
 	p := Wide(0.0005)
 	all := sets(t, p)
-	member := func(title int) audience.Term { return audience.Term{Title: title} }
-	expr := audience.Expr{Titles: []string{"s2", "s30", "s1", "typo"}, Root: audience.Term{Op: audience.And, Args: []audience.Term{
+	member := func(title int) audience.Term { return audience.Term{Operand: title} }
+	expr := audience.Expr{Operands: audience.Segments("s2", "s30", "s1", "typo"), Root: audience.Term{Op: audience.And, Args: []audience.Term{
 		{Op: audience.Or, Args: []audience.Term{member(0), member(1), member(3)}},
 		{Op: audience.Not, Args: []audience.Term{member(2)}},
 	}}}
 	for _, elapsed := range []int64{0, LifetimeMax / 2} {
-		want := audience.Result{Sizes: make([]int64, len(expr.Titles)), Segments: map[string]int64{}}
-		for i, title := range expr.Titles {
+		want := audience.Result{Sizes: make([]int64, len(expr.Operands)), Segments: map[string]int64{}}
+		for i, title := range expr.Operands.Labels() {
 			for _, lifetime := range all[title] {
 				if lifetime > elapsed {
 					want.Sizes[i]++

@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"headcount/cluster"
+	"headcount/internal/audience"
 	"headcount/node/internal/datadir"
 )
 
@@ -136,14 +137,14 @@ func TestReplacementsSpareOtherSegments(t *testing.T) {
 		{first, second, "a", true},
 		{0, second + 10, "c", false}, // not applied yet
 	} {
-		if got := k.Spares(c.after, c.upTo, []string{c.title}); got != c.want {
+		if got := k.Spares(c.after, c.upTo, audience.Segments(c.title)); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}
 	for range replacementsMax {
 		replace("b")
 	}
-	if k.Spares(0, second, []string{"c"}) {
+	if k.Spares(0, second, audience.Segments("c")) {
 		t.Error("it vouches for replacements that it has forgotten")
 	}
 }

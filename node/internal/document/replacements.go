@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"headcount/cluster"
+	"headcount/internal/audience"
 )
 
 // replacementsMax bounds the replacements that are remembered. Shards that answer differ by one or two.
@@ -35,13 +36,13 @@ func (r *replacements) restored(s *cluster.State) {
 	}
 }
 
-// Spares reports whether the replacements numbered above after, up to and including upTo, are known to involve none of the
-// given segments.
-func (k *Keeper) Spares(after, upTo uint64, titles []string) bool {
+// Spares reports whether the replacements numbered above after, up to and including upTo, are known to involve no segment
+// of the operands.
+func (k *Keeper) Spares(after, upTo uint64, operands audience.Operands) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	r := &k.replacements
 	return after >= r.from && upTo <= r.to && !slices.ContainsFunc(r.list, func(one cluster.Replacement) bool {
-		return after < one.Number && one.Number <= upTo && (slices.Contains(titles, one.Title) || slices.Contains(titles, one.With))
+		return after < one.Number && one.Number <= upTo && (operands.Match(one.Title) || operands.Match(one.With))
 	})
 }

@@ -17,15 +17,15 @@ import (
 // Audience is the users that an expression describes, summed over the shards, each as it was at one moment.
 type Audience struct {
 	UsersCount int64
-	Empty      []string       // titles of the expression without members at that instant, in its order
-	Segments   []SegmentCount // of a ranking: every segment with users of the audience, most first, then by title
+	Empty      audience.Operands // of the expression: those without members at that instant, in its order
+	Segments   []SegmentCount    // of a ranking: every segment with users of the audience, most first, then by title
 }
 
 // Audience adds up what [audienceQuery] finds in each shard. It is a heavy read.
 func (rd *Reader) Audience(ctx context.Context, r Freshness, e audience.Expr, at int64, rank bool) (Audience, error) {
 	return heavyRead(ctx, rd, &rd.Scans.audiences, r, func(ctx context.Context, c *core, least floor) (a Audience, _ error) {
 		q := audienceOf{Expr: e, Now: rd.Clock.Now(), At: at, Rank: rank}
-		sizes, segments := make([]int64, len(e.Titles)), make(map[string]int64)
+		sizes, segments := make([]int64, len(e.Operands)), make(map[string]int64)
 		err := audienceQuery.askAll(ctx, c, least, q, func(part audience.Result) {
 			a.UsersCount += part.Users
 			addTo(sizes, part.Sizes)
@@ -36,11 +36,7 @@ func (rd *Reader) Audience(ctx context.Context, r Freshness, e audience.Expr, at
 		if err != nil {
 			return Audience{}, err
 		}
-		for i, size := range sizes {
-			if size == 0 {
-				a.Empty = append(a.Empty, e.Titles[i])
-			}
-		}
+		a.Empty = e.Operands.Empty(sizes)
 		if rank {
 			a.Segments = largestFirst(segments)
 		}
@@ -49,7 +45,7 @@ func (rd *Reader) Audience(ctx context.Context, r Freshness, e audience.Expr, at
 }
 
 var audienceQuery = query[audienceOf, audience.Result]{peers.KindAudience, heavyTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q audienceOf) (audience.Result, error) {
-	if len(q.Expr.Titles) == 0 {
+	if len(q.Expr.Operands) == 0 {
 		return audience.Result{}, &fault.Invalid{Reason: "the audience names no segment"}
 	}
 	return r.Machine.Audience(ctx, audience.Query(q))
@@ -57,16 +53,16 @@ var audienceQuery = query[audienceOf, audience.Result]{peers.KindAudience, heavy
 
 type audienceOf audience.Query
 
-// scanned returns no titles for a ranking, which reads all segments.
-func (q audienceOf) scanned() []string {
+// scanned returns no operands for a ranking, which reads all segments.
+func (q audienceOf) scanned() audience.Operands {
 	if q.Rank {
 		return nil
 	}
-	return q.Expr.Titles
+	return q.Expr.Operands
 }
 
 func (q audienceOf) isQuick(m *fsm.Machine) bool {
-	return len(q.Expr.Titles) == 0 || m.IsQuickAudience(q.Expr)
+	return len(q.Expr.Operands) == 0 || m.IsQuickAudience(q.Expr)
 }
 
 func (q audienceOf) weight(s cluster.Settings) int64 {

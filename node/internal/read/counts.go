@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"headcount/internal/audience"
 	"headcount/node/internal/shards"
 )
 
@@ -159,7 +160,7 @@ func (c *core) count(least floor, title []byte) (sum int64, err error) {
 	err = c.coverCounts(least, func(of shards.Counted) {
 		count, _ := of.Count(now, title)
 		sum += count
-	}, string(title))
+	}, audience.Titled(string(title)))
 	return sum, err
 }
 

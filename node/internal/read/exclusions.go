@@ -4,27 +4,42 @@ import (
 	"context"
 	"slices"
 
+	"headcount/internal/audience"
 	"headcount/node/internal/shards"
 )
 
-// Sizes counts the members of some segments.
-func (rd *Reader) Sizes(r Freshness, titles []string) (map[string]int64, error) {
+// Sizes counts the members of each segment of some operands, by title.
+func (rd *Reader) Sizes(r Freshness, operands audience.Operands) (map[string]int64, error) {
 	return fresh(rd, r, func(c *core, least floor) (map[string]int64, error) {
-		now, sizes := rd.Clock.Now(), make(map[string]int64, len(titles))
+		now, sizes := rd.Clock.Now(), make(map[string]int64, len(operands))
 		err := c.coverCounts(least, func(of shards.Counted) {
-			for _, title := range titles {
-				count, _ := of.Count(now, []byte(title))
-				sizes[title] += count
-			}
-		}, titles...)
+			visitCounts(of, now, operands, func(title string, count int64) { sizes[title] += count })
+		}, operands...)
 		return sizes, err
 	})
 }
 
-// EmptyAmong returns those of some segments that have no members. It follows a lookup of a user, which must not wait for other
-// shards than the user's. So it asks them only about segments that have no member there.
-func (rd *Reader) EmptyAmong(r Freshness, id []byte, titles []string) ([]string, error) {
-	titles, err := lookUp(rd.ctx, rd, r, func(ctx context.Context, c *core, least floor) (empty []string, _ error) {
+// visitCounts visits the segments of some distinct operands that have members in one shard.
+func visitCounts(of shards.Counted, now int64, operands audience.Operands, visit func(title string, count int64)) {
+	if operands.Has(audience.Category) {
+		of.Counts(now, func(title string, count int64) {
+			if operands.Match(title) {
+				visit(title, count)
+			}
+		})
+		return
+	}
+	for _, title := range operands.Names(audience.Segment) {
+		if count, _ := of.Count(now, []byte(title)); count > 0 {
+			visit(title, count)
+		}
+	}
+}
+
+// EmptyAmong returns those of some distinct segments and categories that have no members. It follows a lookup of a user, which must
+// not wait for other shards than the user's. So it asks them only about operands that have no member there.
+func (rd *Reader) EmptyAmong(r Freshness, id []byte, operands audience.Operands) (audience.Operands, error) {
+	operands, err := lookUp(rd.ctx, rd, r, func(ctx context.Context, c *core, least floor) (audience.Operands, error) {
 		s := c.holder(c.ShardOf(id), least)
 		index, err := rd.awaitFresh(ctx, s, r, least.of(s))
 		if err == nil {
@@ -33,17 +48,17 @@ func (rd *Reader) EmptyAmong(r Freshness, id []byte, titles []string) ([]string,
 		if err != nil {
 			return nil, err
 		}
+		empty := slices.Clone(operands)
 		_, err = stamped(s.Counts(), func(of shards.Counted) {
-			empty = slices.DeleteFunc(slices.Clone(titles), func(title string) bool {
-				count, _ := of.Count(rd.Clock.Now(), []byte(title))
-				return count > 0
+			visitCounts(of, rd.Clock.Now(), operands, func(title string, _ int64) {
+				empty = slices.DeleteFunc(empty, func(o audience.Operand) bool { return o.Matches(title) })
 			})
 		})
 		return empty, err
 	})
-	if err != nil || len(titles) == 0 {
+	if err != nil || len(operands) == 0 {
 		return nil, err
 	}
-	sizes, err := rd.Sizes(r, titles)
-	return slices.DeleteFunc(titles, func(title string) bool { return sizes[title] > 0 }), err
+	sizes, err := rd.Sizes(r, operands)
+	return slices.DeleteFunc(operands, func(o audience.Operand) bool { return o.SizeIn(sizes) > 0 }), err
 }

@@ -7,6 +7,7 @@ import (
 
 	"headcount/cluster"
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/internal/listing"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
@@ -137,7 +138,7 @@ func (f *figuresReader) fill(ctx context.Context, rows []listing.Row, needed nee
 	}
 	sum, err := outOfFlux(ctx, f.reader, func() (figures, error) {
 		sum := newFigures(q)
-		return sum, figuresQuery.askAll(ctx, f.reader.core(), f.least, q, sum.add, q.Titles...)
+		return sum, figuresQuery.askAll(ctx, f.reader.core(), f.least, q, sum.add, audience.Segments(q.Titles...)...)
 	})
 	if err != nil {
 		return err

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"headcount/cluster"
+	"headcount/internal/audience"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 )
@@ -68,6 +69,6 @@ func (rd *Reader) Forecast(r Freshness, title []byte, until, step int64) ([]Poin
 			for i := range min(len(counts), len(points)) {
 				points[i] = Point{At: instants[i], UsersCount: points[i].UsersCount + counts[i]}
 			}
-		}, string(title))
+		}, audience.Titled(string(title)))
 	})
 }

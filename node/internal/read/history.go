@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
 )
@@ -21,7 +22,7 @@ func (rd *Reader) History(r Freshness, title []byte, from, to int64) ([]Point, e
 
 func (c *core) history(ctx context.Context, least floor, q period) ([]Point, error) {
 	var shards [][]fsm.HistoryCount
-	err := historyQuery.askAll(ctx, c, least, q, func(counts []fsm.HistoryCount) { shards = append(shards, counts) }, string(q.Title))
+	err := historyQuery.askAll(ctx, c, least, q, func(counts []fsm.HistoryCount) { shards = append(shards, counts) }, audience.Titled(string(q.Title)))
 	if err != nil {
 		return nil, err
 	}

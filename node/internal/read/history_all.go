@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"headcount/internal/audience"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -68,7 +69,7 @@ func (h *historyCursor) next(ctx context.Context) ([]TickCounts, error) {
 	}
 	sum, err := outOfFlux(ctx, h.reader, func() (sum historyPart, err error) {
 		const noTitle = "" // a replacement changes no history, so none is waited for
-		err = historyPartQuery.askAll(ctx, h.reader.core(), h.least, q, sum.add, noTitle)
+		err = historyPartQuery.askAll(ctx, h.reader.core(), h.least, q, sum.add, audience.Titled(noTitle))
 		return sum, err
 	})
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 // holdingsOf has the arguments of [fsm.Machine.Holdings].
 type holdingsOf struct {
 	At, Horizon int64
-	Users       []byte // one [fsm.UserHash] after the other
-	Titles      []string
+	Users       []byte            // one [fsm.UserHash] after the other
+	Operands    audience.Operands `codec:"Titles"`
 }
 
 var holdingsQuery = query[holdingsOf, audience.Holdings]{peers.KindHoldings, lookupTimeout, func(ctx context.Context, _ *Reader, r *replica.Replica, q holdingsOf) (audience.Holdings, error) {
-	all := audience.NewHoldings(len(q.Users)/userHashBytes, len(q.Titles))
+	all, named := audience.NewHoldings(len(q.Users)/userHashBytes, len(q.Operands)), audience.NewMatcher(q.Operands)
 	return all, inSteps(ctx, q.Users, func(first int, users []fsm.UserHash) (owned bool) {
-		held, owned := r.Machine.Holdings(q.At, q.Horizon, users, q.Titles)
+		held, owned := r.Machine.Holdings(q.At, q.Horizon, users, named)
 		copy(all.Bits[first*len(all.Row(0)):], held.Bits)
 		return owned
 	})
@@ -98,17 +98,17 @@ func (c *core) divideUsers(ctx context.Context, ids [][]byte, least floor) (hash
 }
 
 // Holdings is [fsm.Machine.Holdings] for users of all shards, as of now.
-func (rd *Reader) Holdings(ctx context.Context, r Freshness, ids [][]byte, titles []string, horizon int64) (audience.Holdings, error) {
-	return rd.holdings(ctx, r, ids, holdingsOf{At: rd.Clock.Now(), Horizon: horizon, Titles: titles})
+func (rd *Reader) Holdings(ctx context.Context, r Freshness, ids [][]byte, operands audience.Operands, horizon int64) (audience.Holdings, error) {
+	return rd.holdings(ctx, r, ids, holdingsOf{At: rd.Clock.Now(), Horizon: horizon, Operands: operands})
 }
 
-// holdings asks all shards at once which of the segments their users are in. It sets q.Users.
+// holdings asks all shards at once which of the operands their users are in. It sets q.Users.
 func (rd *Reader) holdings(ctx context.Context, r Freshness, ids [][]byte, q holdingsOf) (audience.Holdings, error) {
 	return lookUp(ctx, rd, r, func(ctx context.Context, c *core, least floor) (audience.Holdings, error) {
 		hashes, positions := c.divideUsers(ctx, ids, least)
-		held := audience.NewHoldings(len(ids), len(q.Titles))
+		held := audience.NewHoldings(len(ids), len(q.Operands))
 		return held, c.askHolders(ctx, r, least, positions, func(ctx context.Context, s *shards.Shard, index uint64) error {
-			reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[s.Number], q.Titles})
+			reply, err := holdingsQuery.ask(ctx, rd, s, index, holdingsOf{q.At, q.Horizon, hashes[s.Number], q.Operands})
 			if err != nil {
 				return err
 			}
@@ -143,7 +143,7 @@ func (rd *Reader) Expiries(ctx context.Context, r Freshness, ids [][]byte, title
 
 // scatter copies the answer of one shard to its users' positions.
 func scatter(all audience.Holdings, positions []int, part audience.Holdings) error {
-	if part.Titles != all.Titles || len(part.Bits) != len(positions)*len(all.Row(0)) {
+	if part.Operands != all.Operands || len(part.Bits) != len(positions)*len(all.Row(0)) {
 		return errOtherUsers
 	}
 	for user, position := range positions {

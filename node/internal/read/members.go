@@ -38,7 +38,7 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	if err := rd.checkUndoubted(); err != nil {
 		return nil, err
 	}
-	if slices.ContainsFunc(q.Expr.Titles, draft.OfClient) {
+	if slices.ContainsFunc(q.Expr.Operands.Names(audience.Segment), draft.OfClient) {
 		return nil, &fault.Invalid{Reason: "the temporary segment of an import cannot be listed: list the segment once the import has replaced it"}
 	}
 	if !rd.listing.TryAcquire(1) {
@@ -52,13 +52,12 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 		return nil, err
 	}
 	at := rd.Clock.Now()
-	view, latest, err := rd.viewOf(q.Expr.Titles)
+	view, latest, err := rd.viewOf(q.Expr.Operands)
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(q.Expr.Titles, rd.Document.Newest().Copy.Incomplete.Has); i >= 0 {
-		return nil, &fault.Behind{Reason: fmt.Sprintf("nobody was listed: a recovery may have left segment %q half emptied or replaced: "+
-			"import it again with --replace, and see the finding segment-incomplete in headcount status", q.Expr.Titles[i])}
+	if err := rd.checkRecovered(q.Expr.Operands); err != nil {
+		return nil, err
 	}
 	if err := q.CheckExclusions(view.Sizes); err != nil {
 		return nil, err
@@ -66,9 +65,9 @@ func (rd *Reader) Members(ctx context.Context, r Freshness, q memberlists.Query,
 	needed, acked := neededFor(r, least), make(map[uint32]uint64)
 	hurry := sync.OnceFunc(func() { rd.hurryCopy(ctx) })
 	judge := func(ctx context.Context, snapshot pglayout.Progress) (_ memberlists.View, err error) {
-		check := &listCheck{rd, q.Expr.Titles, snapshot, notice, at, including(latest, snapshot)}
+		check := &listCheck{rd, q.Expr.Operands, snapshot, notice, at, including(latest, snapshot)}
 		view.Memory, view.Auditor = check, check
-		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Titles: q.Expr.Titles}, needed, acked, latest...)
+		view.Age, err = rd.judge(ctx, backlogOf{Progress: snapshot, Operands: q.Expr.Operands}, needed, acked, latest...)
 		if errors.Is(err, memberlists.ErrBehind) {
 			hurry()
 		}
@@ -118,6 +117,21 @@ func (rd *Reader) checkUndoubted() error {
 	return refusal
 }
 
+// checkRecovered refuses a list with a segment that a recovery may have left half changed.
+func (rd *Reader) checkRecovered(operands audience.Operands) error {
+	incomplete := rd.Document.Newest().Copy.Incomplete
+	titles := slices.DeleteFunc(incomplete.Titles(), func(title string) bool { return title != "" && !operands.Match(title) })
+	if len(titles) == 0 {
+		return nil
+	}
+	which := "one of its segments" // the empty title stands for any
+	if title := titles[len(titles)-1]; title != "" {
+		which = fmt.Sprintf("segment %q", title)
+	}
+	return &fault.Behind{Reason: "nobody was listed: a recovery may have left " + which + " half emptied or replaced: " +
+		"import it again with --replace, and see the finding segment-incomplete in headcount status"}
+}
+
 // incomplete refuses a list that a caller could accept.
 func incomplete(cause error) error {
 	refusal := &fault.Behind{Code: errcode.ListIncomplete, Reason: "nobody was listed: " + cause.Error() +
@@ -128,19 +142,19 @@ func incomplete(cause error) error {
 	return refusal
 }
 
-// viewOf returns what the cluster knows about some segments, and a version with all acknowledged writes.
-func (rd *Reader) viewOf(titles []string) (view memberlists.View, latest []write.ShardIndex, _ error) {
+// viewOf returns what the cluster knows about the segments of some operands, and a version with all acknowledged writes.
+func (rd *Reader) viewOf(operands audience.Operands) (view memberlists.View, latest []write.ShardIndex, _ error) {
 	counts, err := fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) ([]SegmentCount, error) {
 		latest = least.version()
 		return c.unsortedCounts(least)
 	})
 	state := rd.Document.Newest()
 	view = memberlists.View{Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64)}
-	if slices.ContainsFunc(titles, state.Copy.Check.Differs) {
+	if check := state.Copy.Check; check.More || slices.ContainsFunc(check.Differing, operands.Match) {
 		view.Doubt = memberlists.ErrDiffers
 	}
 	for _, s := range counts {
-		if slices.Contains(titles, s.Title) {
+		if operands.Match(s.Title) {
 			view.Sizes[s.Title] = s.UsersCount
 		}
 		view.Memberships += s.UsersCount
@@ -174,7 +188,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 	backlogs, err := fresh(rd, Freshness{Min: including(slices.Concat(needed, seen), q.Progress)}, func(c *core, least floor) (map[uint32]backlog, error) {
 		all := make(map[uint32]backlog)
 		age = max(0, rd.Age(time.Now()))
-		return all, backlogQuery.askAll(ctx, c, least, q, func(b backlog) { all[b.Shard] = b }, q.Titles...)
+		return all, backlogQuery.askAll(ctx, c, least, q, func(b backlog) { all[b.Shard] = b }, q.Operands...)
 	})
 	if err != nil {
 		return 0, err
@@ -190,7 +204,7 @@ func (rd *Reader) judge(ctx context.Context, q backlogOf, needed []write.ShardIn
 		switch {
 		case b.Off:
 			return 0, errNoCopy
-		case b.Changes, slices.ContainsFunc(q.Progress[b.Shard].Held, func(title string) bool { return slices.Contains(q.Titles, title) }):
+		case b.Changes, slices.ContainsFunc(q.Progress[b.Shard].Held, q.Operands.Match):
 			return 0, fmt.Errorf("%w: a segment of this list is still being emptied or replaced there", memberlists.ErrBehind)
 		case b.First > 0:
 			age = max(age, time.Duration(rd.Clock.Now()-b.Since)*time.Second)
@@ -233,8 +247,8 @@ func (rd *Reader) OldestUncopied(ctx context.Context, at pglayout.Progress) (int
 // backlogOf asks a shard what a snapshot of PostgreSQL lacks.
 type backlogOf struct {
 	Progress pglayout.Progress
-	Titles   []string
-	Erasures bool `json:",omitempty"` // in place of both: the last erasure that PostgreSQL has not acknowledged
+	Operands audience.Operands `codec:"Titles"`
+	Erasures bool              `json:",omitempty"` // in place of both: the last erasure that PostgreSQL has not acknowledged
 
 	OnlyChanges bool `json:",omitempty"` // only Changes and Dropped are needed
 }
@@ -250,14 +264,14 @@ type backlog struct {
 var backlogQuery = query[backlogOf, backlog]{peers.KindBacklog, 3 * peers.AttemptTimeout, func(ctx context.Context, rd *Reader, r *replica.Replica, q backlogOf) (backlog, error) {
 	cursor := q.Progress[r.Shard].Reached()
 	if q.OnlyChanges {
-		if changes, known := r.Machine.Rewritten(cursor, q.Titles); known {
+		if changes, known := r.Machine.Rewritten(cursor, q.Operands); known {
 			return backlog{Backlog: fsm.Backlog{Changes: changes}}, nil
 		}
 	}
 	if q.Erasures {
-		cursor, q.Titles = r.Machine.OutboxAcked(), []string{""} // without a title, no entry is read
+		cursor, q.Operands = r.Machine.OutboxAcked(), audience.Segments("") // without a title, no entry is read
 	}
-	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, cursor, q.Titles)
+	b, err := rd.backlogs[r.Shard].Read(ctx, r.Machine, cursor, q.Operands)
 	if q.Erasures && b.Dropped { // more was acknowledged meanwhile
 		b.Erasure = r.Machine.OutboxLast()
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -24,7 +25,7 @@ func (rd *Reader) Overlap(ctx context.Context, r Freshness, titles []string) (Ov
 		for _, title := range titles {
 			sum.Segments = append(sum.Segments, SegmentCount{Title: title})
 		}
-		err = overlapQuery.askAll(ctx, c, least, overlapOf{titles, rd.Clock.Now()}, sum.add, titles...)
+		err = overlapQuery.askAll(ctx, c, least, overlapOf{titles, rd.Clock.Now()}, sum.add, audience.Segments(titles...)...)
 		return sum, err
 	})
 }
@@ -42,7 +43,7 @@ type overlapOf struct {
 	Now    int64
 }
 
-func (q overlapOf) scanned() []string { return q.Titles }
+func (q overlapOf) scanned() audience.Operands { return audience.Segments(q.Titles...) }
 
 func (q overlapOf) isQuick(m *fsm.Machine) bool { return m.IsQuickOverlap(q.Titles) }
 

@@ -48,7 +48,7 @@ func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Count
 		}
 	}
 	began, byNode := time.Now(), make(map[string]time.Duration)
-	users, sizes := make([]int64, len(p.Catalog.Terms)), make([]int64, len(p.Catalog.Titles))
+	users, sizes := make([]int64, len(p.Catalog.Terms)), make([]int64, len(p.Catalog.Named.Operands))
 	err = passQuery.askAll(ctx, rd.core(), least, q, func(part shardPass) {
 		byNode[part.Node] += part.Worked
 		worked = Work{worked.All + part.Worked, max(worked.Busiest, byNode[part.Node])}
@@ -57,7 +57,7 @@ func (rd *Reader) Pass(ctx context.Context, p *Passes, now int64) (_ saved.Count
 		}
 		addTo(users, p.shards[part.Shard].Users)
 		addTo(sizes, p.shards[part.Shard].Sizes)
-	}, p.Catalog.Titles...)
+	}, p.Catalog.Named.Operands...)
 	if err != nil {
 		failed := min(time.Since(began), failedWorkMax)
 		return nil, Work{max(worked.All, failed), max(worked.Busiest, failed)}, err
@@ -117,6 +117,6 @@ var passQuery = query[passOf, shardPass]{peers.KindPass, saved.LateSecondsMax * 
 		return shardPass{}, err
 	}
 	defer rd.passing.Release(1)
-	found, shape, err := r.Machine.Audiences(ctx, q.Now, c.Titles, c.Terms, q.Known[r.Shard])
+	found, shape, err := r.Machine.Audiences(ctx, q.Now, c.Named, c.Terms, q.Known[r.Shard])
 	return shardPass{r.Shard, r.Self, shape, found}, err
 }}

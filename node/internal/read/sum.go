@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"headcount/fsm"
+	"headcount/internal/audience"
 	"headcount/node/internal/fault"
 	"headcount/node/internal/shards"
 	"headcount/node/internal/write"
@@ -49,9 +50,9 @@ func stamped(of shards.Counted, read func(shards.Counted)) (stamp, error) {
 }
 
 // cover calls read for a set of shards that holds every user once: the shards that the cluster began with, and the children
-// of each shard that was read. All must have the same replacements of the titles that are read, or of all segments if none
+// of each shard that was read. All must have the same replacements of the operands that are read, or of all segments if none
 // is given, so that no sum has the old list of one shard and the new list of another.
-func (c *core) cover(least floor, read func(*shards.Shard) (stamp, error), titles ...string) error {
+func (c *core) cover(least floor, read func(*shards.Shard) (stamp, error), operands ...audience.Operand) error {
 	all := fsm.Shape{Children: 1<<c.Document.Birth.Shards - 1}
 	var previous *shards.Shard
 	for number, s := range c.Shards {
@@ -69,7 +70,7 @@ func (c *core) cover(least floor, read func(*shards.Shard) (stamp, error), title
 			return err
 		case at.Index < least.of(s) || at.Children>>len(c.Shards) != 0:
 			return errInFlux
-		case previous == nil || c.reader.agree(at.Replaced, all.Replaced, titles):
+		case previous == nil || c.reader.agree(at.Replaced, all.Replaced, operands):
 		case at.Replaced < all.Replaced:
 			return awaited(s)
 		default:
@@ -89,27 +90,27 @@ func awaited(s *shards.Shard) error {
 	return &fault.Behind{Reason: fmt.Sprintf("shard %d went down during a split or the replacement of a segment, and this read needs it: %s", s.Number, s.Advice())}
 }
 
-// agree reports whether two shards whose last replacements have these numbers have the same lists of some titles.
-func (rd *Reader) agree(one, other uint64, titles []string) bool {
-	return one == other || len(titles) > 0 && rd.Document.Spares(min(one, other), max(one, other), titles)
+// agree reports whether two shards whose last replacements have these numbers have the same lists for some operands.
+func (rd *Reader) agree(one, other uint64, operands audience.Operands) bool {
+	return one == other || len(operands) > 0 && rd.Document.Spares(min(one, other), max(one, other), operands)
 }
 
 // coverCounts does what [core.cover] does with what this node has in memory.
-func (c *core) coverCounts(least floor, read func(shards.Counted), titles ...string) error {
-	return c.cover(least, func(s *shards.Shard) (stamp, error) { return stamped(s.Counts(), read) }, titles...)
+func (c *core) coverCounts(least floor, read func(shards.Counted), operands ...audience.Operand) error {
+	return c.cover(least, func(s *shards.Shard) (stamp, error) { return stamped(s.Counts(), read) }, operands...)
 }
 
 // expectedCover returns the shards that [core.coverCounts] would read now.
-func (c *core) expectedCover(least floor, titles ...string) (expected []*shards.Shard, _ error) {
+func (c *core) expectedCover(least floor, operands ...audience.Operand) (expected []*shards.Shard, _ error) {
 	err := c.cover(least, func(s *shards.Shard) (stamp, error) {
 		expected = append(expected, s)
 		return stamped(s.Counts(), func(shards.Counted) {})
-	}, titles...)
+	}, operands...)
 	return expected, err
 }
 
 // coverExactly checks answers that were read in any order: [core.cover] must need each of them, and no other.
-func (c *core) coverExactly(least floor, stamps map[*shards.Shard]stamp, titles ...string) error {
+func (c *core) coverExactly(least floor, stamps map[*shards.Shard]stamp, operands ...audience.Operand) error {
 	needed := 0
 	err := c.cover(least, func(s *shards.Shard) (stamp, error) {
 		at, answered := stamps[s]
@@ -118,7 +119,7 @@ func (c *core) coverExactly(least floor, stamps map[*shards.Shard]stamp, titles 
 		}
 		needed++
 		return at, nil
-	}, titles...)
+	}, operands...)
 	if err == nil && needed != len(stamps) {
 		return errInFlux
 	}
@@ -126,6 +127,6 @@ func (c *core) coverExactly(least floor, stamps map[*shards.Shard]stamp, titles 
 }
 
 // inFlux tells cheaply whether a sum would fail now.
-func (c *core) inFlux(least floor, titles ...string) error {
-	return c.coverCounts(least, func(shards.Counted) {}, titles...)
+func (c *core) inFlux(least floor, operands ...audience.Operand) error {
+	return c.coverCounts(least, func(shards.Counted) {}, operands...)
 }

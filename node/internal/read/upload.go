@@ -3,6 +3,7 @@ package read
 import (
 	"context"
 
+	"headcount/internal/audience"
 	"headcount/internal/upload"
 	"headcount/node/internal/peers"
 	"headcount/node/internal/replica"
@@ -20,7 +21,7 @@ var uploadQuery = query[uploadOf, upload.Progress]{peers.KindUpload, lookupTimeo
 // UploadProgress adds up an upload's progress in all shards. It is linearizable.
 func (rd *Reader) UploadProgress(id upload.ID, title string) (upload.Progress, error) {
 	return fresh(rd, Freshness{Linearizable: true}, func(c *core, least floor) (sum upload.Progress, err error) {
-		err = uploadQuery.askAll(rd.ctx, c, least, uploadOf{id, title}, sum.Add, title)
+		err = uploadQuery.askAll(rd.ctx, c, least, uploadOf{id, title}, sum.Add, audience.Titled(title))
 		return sum, err
 	})
 }

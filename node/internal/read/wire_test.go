@@ -41,7 +41,7 @@ func (query[Q, A]) testReply(t *testing.T)   { wantRandomUnchanged[queryReply[A]
 func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
 	for _, k := range []interface{ testRequest(*testing.T) }{
 		userQuery, usersQuery, countsAtQuery, forecastQuery, historyQuery, ticksQuery, figuresQuery, overlapQuery, freezeQuery,
-		passQuery, holdingsQuery, expiriesQuery, uploadQuery, censusQuery, savedHistoryQuery, historyPartQuery,
+		passQuery, expiriesQuery, uploadQuery, censusQuery, savedHistoryQuery, historyPartQuery,
 	} {
 		k.testRequest(t)
 	}
@@ -57,8 +57,9 @@ func TestQueriesKeepAllFieldsInMessagePack(t *testing.T) {
 	}
 	progress := pglayout.Progress{0: {Done: 1, Begun: 3, Through: 2}, 7: {}, 8: {Through: 5}, 9: {}}
 	wantUnchanged(t, queryRequest[audienceOf]{Question: audienceOf{Expr: e, Now: 1, At: 2, Rank: true}})
-	wantUnchanged(t, backlogOf{progress, []string{"a"}, true, true})
-	wantUnchanged(t, pendingOf{progress, 1, []string{"a"}, 2})
+	wantUnchanged(t, holdingsOf{1, 2, []byte("users"), audience.Segments("a")})
+	wantUnchanged(t, backlogOf{progress, audience.Segments("a", ""), true, true})
+	wantUnchanged(t, pendingOf{progress, 1, audience.Operands{audience.Titled("a*"), {Kind: audience.Category, Name: "a"}, {Kind: audience.Sample, Name: "b", Share: 1}}, 2})
 	wantUnchanged(t, []censusOf{{Cursors: nil}, {Cursors: []uint64{}}})
 	wantUnchanged(t, queryReply[userRows]{Answer: userRows{nil, {{Expiry: 5}, {Segment: "ä", Expiry: fsm.Never}}, nil, {{Segment: "b", Expiry: 1}}}})
 	wantUnchanged(t, queryReply[historyPart]{Answer: historyPart{{[]string{"a", "ä"}, []int64{1, 1 << 40}}, {[]string{}, []int64{}}}})
@@ -74,6 +75,23 @@ func TestDamagedPackedMessagesAreErrors(t *testing.T) {
 		encoded, err := marshalPack(test.sent)
 		if err != nil || unmarshalPack(encoded, test.into) == nil {
 			t.Errorf("%v was taken for %+v, %v", test.sent, test.into, err)
+		}
+	}
+}
+
+// A node of 0.7.0 has titles where this one has operands.
+func TestSegmentsTravelAsTitles(t *testing.T) {
+	type former struct{ Titles []string }
+	for _, q := range []any{&holdingsOf{Operands: audience.Segments("a", "")}, &backlogOf{Operands: audience.Segments("a", "")}, &pendingOf{Operands: audience.Segments("a", "")}} {
+		var there former
+		sent, _ := marshalPack(q)
+		if err := unmarshalPack(sent, &there); err != nil || !reflect.DeepEqual(there.Titles, []string{"a", ""}) {
+			t.Errorf("%T arrives as %q, %v", q, there.Titles, err)
+		}
+		back := reflect.New(reflect.TypeOf(q).Elem()).Interface()
+		sent, _ = marshalPack(there)
+		if err := unmarshalPack(sent, back); err != nil || !reflect.DeepEqual(back, q) {
+			t.Errorf("titles arrive as %+v, %v", back, err)
 		}
 	}
 }
