@@ -1,12 +1,14 @@
 import { get, hasStatus, live, mayCurate, scanSeconds } from "./api.js";
 import { titleField } from "./combobox.js";
 import { copyable, countCommand, exportCommand, folded } from "./commands.js";
+import { dayIn, dayName, endAhead, lastDay } from "./days.js";
 import { failed, h, named, segmentLink, show, table, warned } from "./dom.js";
-import { audienceOf, expressionOf, groups, stateOf } from "./expression.js";
+import { audienceOf, category, expressionOf, groups, labelOf, prefixOf, stateOf } from "./expression.js";
 import { figure, shareBar } from "./figures.js";
 import { gate } from "./gate.js";
 import { memberList } from "./members.js";
 import { didYouMean, nearTitles } from "./names.js";
+import { sampleEditor } from "./sample.js";
 import { dropError, saveForm } from "./saved-forms.js";
 
 /** @typedef {import("./expression.js").Group} Group */
@@ -15,24 +17,6 @@ import { dropError, saveForm } from "./saved-forms.js";
 const labels = { all: "In all of", any: "In any of", none: "In none of" };
 const rankingRows = 10;
 const suggestionsMax = 3; // titles for which near ones are sought
-
-/** @param {number} days from today */
-function dayIn(days) {
-  const today = new Date();
-  return new Date(Date.UTC(today.getFullYear(), today.getMonth(), today.getDate() + days)).toISOString().slice(0, 10);
-}
-
-/**
- * endAhead returns the end of a day in seconds since 1970, if that is still to come.
- * @param {string} day
- */
-function endAhead(day) {
-  const end = new Date(day + "T24:00");
-  return end > new Date() ? end.getTime() / 1000 : undefined;
-}
-
-/** @param {string} day */
-const dayName = (day) => new Date(day + "T12:00").toLocaleDateString([], { dateStyle: "medium" });
 
 /**
  * @param {URLSearchParams} state
@@ -48,7 +32,8 @@ export function audienceView(state, changed) {
   const answers = new Map();
 
   const editors = groups.map((group) => groupEditor(group, audience[group], update, settle));
-  const day = h("input", { id: "day", type: "date", min: dayIn(0), max: "9998-12-31", value: audience.day || dayIn(7), onchange: chooseDay });
+  const sample = sampleEditor(audience, update, settle);
+  const day = h("input", { id: "day", type: "date", min: dayIn(0), max: lastDay, value: audience.day || dayIn(7), onchange: chooseDay });
   const hint = h("p", { class: "notice" });
   const [now, later] = [h("div", { id: "count-now", role: "status" }), h("div", { id: "count-later", role: "status" })];
   const problem = h("div", { role: "alert" });
@@ -74,7 +59,7 @@ export function audienceView(state, changed) {
 
   // settle lets the audience be used only while the chips are all that the screen says about it.
   function settle() {
-    const reason = editors.map((e) => e.unsettled()).find(Boolean) ?? "";
+    const reason = [...editors, sample].map((e) => e.unsettled()).find(Boolean) ?? "";
     gated.shutFor(results.hidden ? "" : reason);
     members.about(reason ? "" : expressionOf(audience));
   }
@@ -132,9 +117,12 @@ export function audienceView(state, changed) {
 
   /** @type {(counted: Counted, signal: AbortSignal) => Promise<void>} */
   async function pointOut({ emptySegments: titles, warning }, signal) {
-    const notes = titles.map((title) => h("p", { class: "notice warn" }, "No segment with users is titled ", named(title), "."));
+    const isCategory = (/** @type {string} */ label) => groups.some((group) => audience[group].some((item) => item !== label && labelOf(item) === label));
+    const notes = titles.map((title) => h("p", { class: "notice warn" }, "No segment with users ",
+      isCategory(title) ? ["begins with ", named(title.slice(0, -1))] : ["is titled ", named(title)], "."));
     unknown.replaceChildren(...notes, ...warned(warning));
     for (const [i, title] of titles.slice(0, suggestionsMax).entries()) {
+      if (isCategory(title)) continue;
       const near = await nearTitles(title, signal).catch(() => []); // the note stands without them
       const choice = (/** @type {string} */ meant) => h("button", { class: "link name", onclick: () => editors.forEach((e) => e.replace(title, meant)) }, meant);
       notes[i].append(...didYouMean(near.map(choice)));
@@ -143,7 +131,8 @@ export function audienceView(state, changed) {
 
   return {
     title: "Audience",
-    content: [h("div", { class: "groups" }, editors.map((e) => e.element)), hint, gated.element],
+    content: [h("div", { class: "groups" }, editors.map((e) => e.element)),
+      h("small", { class: "about-groups" }, "End a text with * to add all segments that begin with it, as in ", named("intent:auto:*"), "."), sample.element, hint, gated.element],
     expensive: true,
     close: members.close,
     async refresh(signal) {
@@ -174,7 +163,7 @@ export function audienceView(state, changed) {
  */
 function groupEditor(group, titles, update, edited) {
   const chips = h("ul", { class: "chips", "aria-label": labels[group] });
-  const field = titleField({ id: group, label: labels[group], action: "Add", offers: (title) => !titles.includes(title), take, edited });
+  const field = titleField({ id: group, label: labels[group], action: "Add", offers: (title) => !titles.includes(title), take, edited, meaning });
   const element = h("div", { class: "group" }, field.element, chips);
 
   /** @param {string} title may come late, when the user is typing into another field */
@@ -183,8 +172,8 @@ function groupEditor(group, titles, update, edited) {
   }
 
   function draw() {
-    chips.replaceChildren(...titles.map((title) => h("li", {}, segmentLink(title),
-      h("button", { "aria-label": "Remove " + title, onclick: () => set(titles.filter((t) => t !== title)) }, "×"))));
+    chips.replaceChildren(...titles.map((title) => h("li", {}, prefixOf(title) === undefined ? segmentLink(title) : categoryChip(title),
+      h("button", { "aria-label": "Remove " + labelOf(title), onclick: () => set(titles.filter((t) => t !== title)) }, "×"))));
   }
 
   /**
@@ -212,6 +201,12 @@ function groupEditor(group, titles, update, edited) {
     },
   };
 }
+
+/** @type {(typed: string) => string | undefined} */
+const meaning = (typed) => (typed.endsWith("*") ? category(typed.slice(0, -1)) : undefined);
+
+/** @param {string} item */
+const categoryChip = (item) => h("span", { class: "category" }, h("span", { class: "name" }, labelOf(item)), " ", h("small", {}, "category"));
 
 /** @param {Counted} counted */
 function rankingTable({ usersCount, segments = [] }) {

@@ -16,8 +16,9 @@ const optionsMax = 8;
  * @param {(title: string) => boolean} field.offers whether a title is worth offering
  * @param {(title: string) => void} field.take
  * @param {() => void} [field.edited] is called when hasText or isCompleting may have changed
+ * @param {(typed: string) => string | undefined} [field.meaning] returns what is taken for a text that is not meant as a title
  */
-export function titleField({ id, label, action, offers, take, edited }) {
+export function titleField({ id, label, action, offers, take, edited, meaning }) {
   /** @type {import("./names.js").Segment[]} */
   let options = [];
   let active = -1;
@@ -74,7 +75,7 @@ export function titleField({ id, label, action, offers, take, edited }) {
     if (event.isComposing) return;
     if (event.key === "Escape") close();
     else if (event.key === "Enter" && active >= 0) choose(options[active].title);
-    else if (event.key === "Enter" && isName(input.value) && (list.ariaBusy || options.length === 1)) complete(input.value);
+    else if (event.key === "Enter" && isName(input.value) && !meaning?.(input.value) && (list.ariaBusy || options.length === 1)) complete(input.value);
     else if (event.key === "ArrowDown" && list.hidden) suggest();
     else if (event.key === "ArrowDown") active = (active + 1) % options.length;
     else if (event.key === "ArrowUp" && !list.hidden) active = (active > 0 ? active : options.length) - 1;
@@ -109,7 +110,7 @@ export function titleField({ id, label, action, offers, take, edited }) {
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    if (isName(input.value)) return choose(input.value);
+    if (isName(input.value)) return choose(meaning?.(input.value) ?? input.value);
     input.setCustomValidity("This title is too long, or contains a tab or another control character. The limit is 128 bytes, about 128 plain letters.");
     input.reportValidity();
   }

@@ -1,20 +1,48 @@
 // An audience as the builder holds it, and as the API's language and a link spell it.
 
 /** @typedef {"all" | "any" | "none"} Group */
-/** @typedef {Record<Group, string[]> & {day: string}} Audience The day is as in 2027-01-31, or "" if none is chosen. */
+/** @typedef {{isHeldOut: boolean, percent: string, name: string}} Sample */
+/**
+ * @typedef {Record<Group, string[]> & {sample?: Sample, day: string}} Audience A group has titles, and what category returns. The day
+ * is as in 2027-01-31, or "" if none is chosen.
+ */
 
 /** @type {Group[]} */
 export const groups = ["all", "any", "none"];
 
+const categoryMark = "\0"; // no title has a control character
+
+/** @type {(prefix: string) => string} category returns what stands in a group for all segments with a prefix. */
+export const category = (prefix) => categoryMark + prefix;
+
+/** @type {(item: string) => string | undefined} prefixOf returns undefined for a title. */
+export const prefixOf = (item) => (item.startsWith(categoryMark) ? item.slice(1) : undefined);
+
+/** @type {(item: string) => string} labelOf returns an item of a group as a node names it. */
+export const labelOf = (item) => (prefixOf(item) === undefined ? item : prefixOf(item) + "*");
+
 /** @type {(state: URLSearchParams) => Audience} */
 export function audienceOf(state) {
-  const titles = (/** @type {Group} */ group) => [...new Set(state.getAll(group))].filter(Boolean);
-  return { all: titles("all"), any: titles("any"), none: titles("none"), day: state.get("day") ?? "" };
+  /** @type {(group: Group) => string[]} */
+  function items(group) {
+    const all = [...state].map(([key, text]) => (key === group ? text : key === group + "*" ? category(text) : ""));
+    return [...new Set(all)].filter(Boolean);
+  }
+  const percent = state.get("holdout") ?? state.get("sample");
+  const sample = percent === null ? undefined : { isHeldOut: state.has("holdout"), percent, name: state.get("of") ?? "" };
+  return { all: items("all"), any: items("any"), none: items("none"), sample, day: state.get("day") ?? "" };
 }
 
 /** @param {Audience} audience */
 export function stateOf(audience) {
-  const state = new URLSearchParams(groups.flatMap((group) => audience[group].map((title) => [group, title])));
+  const state = new URLSearchParams();
+  for (const group of groups) {
+    for (const item of audience[group]) state.append(prefixOf(item) === undefined ? group : group + "*", prefixOf(item) ?? item);
+  }
+  if (audience.sample) {
+    state.set(audience.sample.isHeldOut ? "holdout" : "sample", audience.sample.percent);
+    state.set("of", audience.sample.name);
+  }
   if (audience.day) state.set("day", audience.day);
   return state;
 }
@@ -27,27 +55,42 @@ export function stateOf(audience) {
 const quoted = (title) => JSON.stringify(title).replace(/\p{Cc}/gu, (c) => "\\u00" + c.charCodeAt(0).toString(16));
 
 /** @param {string} title */
-const spelled = (title) => (/^[a-z0-9][\w.:/-]*$/i.test(title) && !/^(and|or|not)$/i.test(title) ? title : quoted(title));
+const spelledTitle = (title) => (/^[a-z0-9][\w.:/-]*$/i.test(title) && !/^(and|or|not)$/i.test(title) ? title : quoted(title));
+
+/** @param {string} item */
+function spelled(item) {
+  const prefix = prefixOf(item);
+  return prefix === undefined ? spelledTitle(item) : (prefix && spelledTitle(prefix)) + "*";
+}
+
+/** @param {Sample} sample If its percentage is no number, the node refuses the expression. */
+const spelledSample = ({ isHeldOut, percent, name }) => `${isHeldOut ? "NOT " : ""}SAMPLE(${Number(percent || NaN)}%, ${quoted(name)})`;
 
 /**
  * expressionOf returns "" for an audience that has no users to start from.
  * @param {Audience} audience
  */
-export function expressionOf({ all, any, none }) {
+export function expressionOf({ all, any, none, sample }) {
   if (all.length + any.length === 0) return "";
   const either = any.map(spelled).join(" OR ");
-  const grouped = any.length > 1 && all.length + none.length > 0 ? `(${either})` : either;
-  return [...all.map(spelled), grouped, ...none.map((title) => "NOT " + spelled(title))].filter(Boolean).join(" AND ");
+  const narrowing = [...none.map((item) => "NOT " + spelled(item)), ...(sample ? [spelledSample(sample)] : [])];
+  const grouped = any.length > 1 && all.length + narrowing.length > 0 ? `(${either})` : either;
+  return [...all.map(spelled), grouped, ...narrowing].filter(Boolean).join(" AND ");
 }
 
-// wordPattern finds titles, operators and parentheses. A node also takes U+0085 for a space.
-const wordPattern = /"(?:[^"\\]|\\.)*"|[()]|[^\s\x85()"]+/g;
+// wordPattern finds samples, titles, categories, operators and parentheses. A node also takes U+0085 for a space.
+const wordPattern = /sample[\s\x85]*\((?:"(?:[^"\\]|\\.)*"|[^)"])*\)|"(?:[^"\\]|\\.)*"\*?|[()]|[^\s\x85()"]+/gi;
+
+const samplePattern = /^sample[\s\x85]*\(\s*([\d.]+)\s*%\s*,\s*(.*?)\s*\)$/i;
 
 /** @type {(q: string) => string[]} */
 const wordsOf = (q) => q.match(wordPattern) ?? [];
 
 /** @type {(word: string) => string} */
 const titleOf = (word) => (word.startsWith('"') ? JSON.parse(word) : word);
+
+/** @type {(word: string) => string} */
+const itemOf = (word) => (word.endsWith("*") ? category(titleOf(word.slice(0, -1))) : titleOf(word));
 
 /**
  * withPrecedence adds the parentheses that an expression implies where it mixes AND and OR, so that "a OR b AND NOT c"
@@ -92,13 +135,15 @@ export function withPrecedence(q) {
  */
 export function parsed(q) {
   const words = wordsOf(q);
-  // The shape has a letter for each word: "a AND NOT b" is tANt.
-  const shape = words.map((word) => (/^(and|or|not|[()])$/i.test(word) ? word[0].toUpperCase() : "t")).join("");
-  if (!/^(t(Ot)+|(N?tA)*(N?t|\(t(Ot)*\))(AN?t)*)$/.test(shape)) return undefined;
-  const state = new URLSearchParams();
+  // The shape has a letter for each word: "a AND NOT b" is tANt, and a sample is s.
+  const shape = words.map((word) => (/^(and|or|not|[()])$/i.test(word) ? word[0].toUpperCase() : samplePattern.test(word) ? "s" : "t")).join("");
+  if (!/^(t(Ot)+|(N?tA)*(N?t|\(t(Ot)*\))(AN?t)*(AN?s)?)$/.test(shape)) return undefined;
+  const audience = audienceOf(new URLSearchParams());
   for (const [i, word] of words.entries()) {
     const group = shape[i - 1] === "N" ? "none" : shape[i - 1] === "O" || shape[i + 1] === "O" ? "any" : "all";
-    if (shape[i] === "t") state.append(group, titleOf(word));
+    if (shape[i] === "t") audience[group].push(itemOf(word));
+    const [, percent, name] = word.match(samplePattern) ?? [];
+    if (name) audience.sample = { isHeldOut: group === "none", percent, name: titleOf(name) };
   }
-  return audienceOf(state);
+  return audience;
 }

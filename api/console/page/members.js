@@ -1,4 +1,5 @@
-import { send, warningIn } from "./api.js";
+import { Failure, may, send, warningIn } from "./api.js";
+import { dayIn, endAhead, lastDay } from "./days.js";
 import { h, named, warned } from "./dom.js";
 import { listing } from "./listing.js";
 
@@ -14,9 +15,19 @@ const examples = 10;
 export function memberList(path, name, check) {
   let q = "";
 
+  const day = h("input", { name: "day", type: "date", min: dayIn(0), max: lastDay, oninput: () => list.drop("The day has changed.") });
+
+  // later continues the query. A day that is half typed must not list everybody.
+  function later() {
+    if (day.value === "" && !day.validity.badInput) return "";
+    const end = endAhead(day.value);
+    if (!end) throw new Failure("Choose today or a later day, or clear the field", 400);
+    return `&at=${end}`;
+  }
+
   /** @type {import("./listing.js").Read} */
   async function some(options, consent) {
-    const { body, headers } = await send(`${path}/users?limit=${examples}${consent}`, options);
+    const { body, headers } = await send(`${path}/users?limit=${examples}${later()}${consent}`, options);
     /** @type {{users: {ID: string}[], next: string | null, warning?: string}} */
     const { users, next, warning } = JSON.parse(await body.text());
     options.signal?.throwIfAborted();
@@ -29,14 +40,15 @@ export function memberList(path, name, check) {
     label: "Show ten examples",
     some,
     name,
-    path: (format) => `${path}/users?format=${format}`,
+    path: (format) => `${path}/users?format=${format}${later()}`,
     question: () => (path === "audience" ? { q } : undefined),
     check,
     remarks: (headers) => doubts(headers, warningIn(headers)),
   });
 
   return {
-    element: h("section", { id: "members" }, h("h2", {}, "Members"), list.elements),
+    element: h("section", { id: "members" }, h("h2", {}, "Members"),
+      may("members") ? h("label", { class: "day" }, "Only those who are still members on (optional)", day) : [], list.elements),
     /** @param {string} expression the one on the screen, or "" while there is none; what was listed for another is dropped */
     about(expression) {
       if (expression !== q) list.drop("The audience has changed.");

@@ -121,7 +121,7 @@ export function saveForm(suggested, q) {
 /** @type {(was: Version, close: () => void) => HTMLElement} */
 export function changeForm(was, close) {
   const [q, description] = [h("textarea", { name: "q", rows: 3, ...verbatim }, was.q), h("textarea", { name: "description" }, was.description ?? "")];
-  const fields = [h("label", {}, "Definition: titles of segments, combined with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
+  const fields = [h("label", {}, "Definition: titles of segments, categories such as intent:*, and samples such as SAMPLE(10%, \"spring\"), combined with AND, OR, NOT and parentheses", q), h("label", {}, "Description (optional)", description)];
   const content = () => ({ q: q.value, description: description.value });
   return writeForm({ fields, name: () => was.name, content, doubt: (goOn) => askAboutPrecedence(q, goOn), was, done: close, cancel: close });
 }
