@@ -19,8 +19,8 @@ import (
 )
 
 const (
-	// A question is asked by one client, until it has so many answers or the time is over.
-	askTimes = 9
+	// In a turn, one client asks a question until it has so many answers or the time is over.
+	askTimes = 3
 	askTime  = 6 * time.Second
 
 	askingClients = 8
@@ -103,7 +103,7 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 		clusters = append(clusters, s)
 	}
 	if c.has("questions") {
-		measureQuestions(ctx, clusters, questions, found)
+		c.measureQuestions(ctx, clusters, questions, found)
 	}
 	if c.has("beside") {
 		c.measureBeside(ctx, clusters, questions, found)
@@ -121,13 +121,15 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 	return nil
 }
 
-func measureQuestions(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
+// measureQuestions asks the questions by turns, so that their times can be compared on a machine whose speed varies.
+func (c *audiencesCommand) measureQuestions(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
+	var turns []drive.Turn
 	for _, q := range questions {
 		for _, s := range clusters {
-			ask := func(name string, c drive.Call) {
-				j := s.asking(name, 1, c)
+			ask := func(name string, call drive.Call) {
+				j := s.asking(name, 1, call)
 				j.Most = askTimes
-				found.Measure(ctx, "questions", 1, askTime, drive.Turn{j})
+				turns = append(turns, drive.Turn{j})
 			}
 			if s.knowsAudiences() {
 				ask(fmt.Sprintf("%s: %s", q, s.name), q.audienceCall())
@@ -137,6 +139,7 @@ func measureQuestions(ctx context.Context, clusters []*store, questions []questi
 			}
 		}
 	}
+	found.Measure(ctx, "questions", c.runs, askTime, turns...)
 }
 
 // measureLatency measures writes at a fixed rate, alone and beside clients that ask all questions about the present
