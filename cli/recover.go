@@ -76,6 +76,9 @@ func restoreFromPostgres(ctx context.Context, o node.Options, dsn string, out io
 		return err
 	}
 	fmt.Fprintf(out, "PostgreSQL has the copy of incarnation %s; suppressions: %d\n", remains.Incarnation, remains.Suppressions)
+	if !remains.IsLastKey {
+		fmt.Fprintln(out, "warning: the hash key may not be that cluster's, so samples may have other users than before: begin new holdouts")
+	}
 	return node.RestoreEmpty(o, remains.Incarnation, remains.HashKey)
 }
 

@@ -157,7 +157,7 @@ func TestSuppressionsThatAreOverAreDeleted(t *testing.T) {
 	pgtest.Eventually(t, "the outbox drained", outbox.IsDrained)
 	pgtest.Eventually(t, "one is left", func() bool { return pgtest.Query[int](t, url, `SELECT count(*) FROM headcount_suppressions`) == 1 })
 	requireSuppressions(t, s, suppressions{"ann": farOff})
-	want := Remains{Incarnation: "2f6c", HashKey: copytest.HashKey, Suppressions: 1}
+	want := Remains{Incarnation: "2f6c", HashKey: copytest.HashKey, Suppressions: 1, IsLastKey: true}
 	if got, err := ReadRemains(pgtest.Soon(t), url); got != want || err != nil {
 		t.Errorf("the remains are %+v (%v), want %+v", got, err, want)
 	}

@@ -13,7 +13,9 @@ import (
 
 	"headcount/client"
 	"headcount/internal/draft"
+	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
 )
 
@@ -244,8 +246,27 @@ func TestCategoriesAndSamplesInASync(t *testing.T) {
 	s.run("export", "--dsn", s.database, "--no-wait", "--audience", "car:* AND NOT no:*").Want(t, 0, "exported 2 users")
 	s.run("export", "--dsn", s.database, "--no-wait", "--audience", "car:* AND SAMPLE(5%, x)").Want(t, 1, "only the cluster knows")
 
+	if exported := s.run("export", "--dsn", s.database, "--audience", "car:*"); !strings.HasPrefix(exported.Stderr, "exported 3 users") {
+		t.Errorf("an export of a category says %q", exported.Stderr)
+	}
+
 	s.run("empty", "no:mail").Want(t, 0, `the saved audience "cars" excludes "no:mail"`)
 	s.run("members", "--saved", "cars").Want(t, 1, `excludes the category "no:*", which has no members`)
 	s.run("export", "--dsn", s.database, "--saved", "cars").Want(t, 1, `excludes the category "no:*", which has no members`)
 	s.wantReply("/users/ann/audiences", http.StatusOK, `"audiences":[]`)
+}
+
+func TestARowThatACategoryLacksRaisesAFinding(t *testing.T) {
+	harness.ParallelLight(t)
+	s := startSite(t, harness.Settings{})
+	s.put("car:a", "30d", "ann", "bob")
+	s.put("car:b", "30d", "cy")
+	s.run("members", "car:*").Want(t, 0, "cy")
+	postgres.Execute(t, s.database, `DELETE FROM users WHERE id = 'cy'`)
+	s.run("members", "car:*", "--limit", "10").Want(t, 1, "PostgreSQL differs")
+	s.AwaitFindings(time.Minute, "the segment that differs", func(found []finding.Finding) bool {
+		return slices.ContainsFunc(found, func(f finding.Finding) bool { return slices.Equal(f.Segments, []string{"car:b"}) })
+	})
+	s.run("members", "car:*", "--limit", "1").Want(t, 1, "PostgreSQL differs")
+	s.run("members", "car:a").Want(t, 0, "bob")
 }

@@ -140,6 +140,11 @@ func (all Operands) Match(title string) bool {
 	return slices.ContainsFunc(all, func(o Operand) bool { return o.Matches(title) })
 }
 
+// Concern is [Operands.Match] for an entry of a list that may have labels too.
+func (all Operands) Concern(label string) bool {
+	return slices.ContainsFunc(all, func(o Operand) bool { return o.Matches(label) || o.Kind == Category && o.Label() == label })
+}
+
 // Has reports whether one of the operands is of a kind.
 func (all Operands) Has(kind Kind) bool {
 	return slices.ContainsFunc(all, func(o Operand) bool { return o.Kind == kind })

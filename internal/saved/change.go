@@ -3,6 +3,7 @@ package saved
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"headcount/internal/audience"
 )
@@ -16,28 +17,25 @@ func (c *Catalog) Check(d Definition) (Definition, error) {
 	}
 	d.Created, d.Defined, d.Revision = 0, 0, 0
 	texts, titles := [][3]string{{d.Name, d.Q, d.Description}}, mentions(e.Root)
-	distinct := make(map[audience.Operand]bool)
-	note := func(e audience.Expr) {
-		for _, o := range e.Operands {
-			distinct[o] = true
-		}
-	}
-	note(e)
+	operands := slices.Clone(e.Operands)
 	for _, a := range c.Audiences {
 		if a.Name != d.Name {
 			texts, titles = append(texts, [3]string{a.Name, a.Q, a.Description}), titles+mentions(a.Expr.Root)
-			note(a.Expr)
+			operands = append(operands, a.Expr.Operands...)
 		} else if d.Created = a.Created; a.Expr.String() == e.String() {
 			d.Defined = a.Defined
 		}
 	}
+	operands = operands.Distinct()
 	stored, err := json.Marshal(texts)
 	switch {
 	case len(d.Description) > DescriptionBytesMax:
 		err = fmt.Errorf("the description is longer than %d bytes: shorten it", DescriptionBytesMax)
 	case len(d.Q) > ExpressionBytesMax:
 		err = fmt.Errorf("the expression is longer than %d bytes: shorten it", ExpressionBytesMax)
-	case len(distinct) > SegmentsMax:
+	case len(operands.Names(audience.Sample)) > SamplesMax:
+		err = fmt.Errorf("the saved audiences would have more than %d different samples: delete the audiences of a campaign that has ended", SamplesMax)
+	case len(operands) > SegmentsMax:
 		err = fmt.Errorf("the saved audiences would name more than %d different segments: shorten or delete some audiences", SegmentsMax)
 	case len(texts) > AudiencesMax:
 		err = fmt.Errorf("%d audiences are saved already: delete one first", AudiencesMax)

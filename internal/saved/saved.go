@@ -2,7 +2,7 @@
 // says how they are kept and counted.
 package saved
 
-// The bounds of definitions. The last three are for all audiences together: they limit the cluster's document, and
+// The bounds of definitions. The last four are for all audiences together: they limit the cluster's document, and
 // the work and the memory of a pass.
 const (
 	AudiencesMax        = 1000
@@ -11,6 +11,7 @@ const (
 	BytesMax            = 512 << 10 // of names, expressions and descriptions, as JSON
 	TitlesMax           = 20_000    // a title counts each time that it is named
 	SegmentsMax         = 5000      // distinct titles; here too, a category or a sample counts as one
+	SamplesMax          = 256       // distinct samples: a pass hashes every user for each
 )
 
 // Definition is a saved audience, as the cluster's document has it.

@@ -73,3 +73,16 @@ func TestOnlyNewSegmentsCountAgainstTheirBound(t *testing.T) {
 		}
 	}
 }
+
+func TestSamplesHaveABoundOfTheirOwn(t *testing.T) {
+	n := 0
+	c := catalogOf(SamplesMax, func() string {
+		n++
+		return fmt.Sprintf("a AND SAMPLE(1%%, n%d)", n)
+	}, "")
+	for q, want := range map[string]string{"b AND NOT SAMPLE(1%, n1)": "<nil>", "a AND SAMPLE(2%, n1)": "different samples"} {
+		if _, err := c.Check(Definition{Name: "new", Q: q}); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%s: %v, want %s", q, err, want)
+		}
+	}
+}

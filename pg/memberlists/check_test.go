@@ -3,6 +3,7 @@ package memberlists
 import (
 	"errors"
 	"io"
+	"slices"
 	"strings"
 	"testing"
 
@@ -180,7 +181,7 @@ func TestACategoryThatLacksRowsIsRefused(t *testing.T) {
 	} {
 		f.hold(c.rows, c.memory)
 		f.cluster.pending = map[string]audience.Pending{"": {Additions: c.additions}}
-		if _, err := f.list("*", c.after, 10); errors.Is(err, ErrDiffers) != c.refused || f.cluster.differing != nil {
+		if _, err := f.list("*", c.after, 10); errors.Is(err, ErrDiffers) != c.refused || slices.Equal(f.cluster.differing, []string{"*"}) != c.refused {
 			t.Errorf("%s: %v, and %q differ", name, err, f.cluster.differing)
 		}
 	}

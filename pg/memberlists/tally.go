@@ -12,7 +12,7 @@ import (
 type Auditor interface {
 	// Pending returns an element for each operand, or nil if rowsMax records of the outboxes do not tell.
 	Pending(ctx context.Context, operands audience.Operands, horizon int64, rowsMax int) ([]audience.Pending, error)
-	// Differs is told of segments in which PostgreSQL is wrong.
+	// Differs is told of segments in which PostgreSQL is wrong. Of a category, a list knows only the label.
 	Differs(ctx context.Context, titles []string)
 }
 
@@ -103,7 +103,7 @@ func (s *selection) audit(ctx context.Context) error {
 		return fmt.Errorf("the list could not be checked against the cluster: %w", err)
 	}
 	if differing := s.differing(pending); differing != nil {
-		s.Auditor.Differs(ctx, differing.Names(audience.Segment)) // which segment of a category it is, only a check can tell
+		s.Auditor.Differs(ctx, differing.Labels())
 		return ErrDiffers
 	}
 	return nil

@@ -90,8 +90,8 @@ func (x *exporter) readSizes(ctx context.Context) (title string, _ error) {
 	for _, c := range counts {
 		title, x.view.Sizes[c.Title] = c.Title, int64(c.UsersCount)
 	}
-	for _, prefix := range x.query.Expr.Operands.Names(audience.Category) {
-		title = cmp.Or(prefix, title)
+	if prefixes := x.query.Expr.Operands.Names(audience.Category); len(counts) == 0 && prefixes != nil {
+		title = cmp.Or(prefixes[0], title)
 	}
 	for _, title = range x.query.Expr.Operands.Names(audience.Segment) {
 		if x.view.Sizes[title] == 0 {
@@ -125,7 +125,7 @@ func mayConcern(f client.Finding, operands audience.Operands) bool {
 	if f.MoreSegments || len(f.Segments) == 0 {
 		return true
 	}
-	return slices.ContainsFunc(f.Segments, operands.Match)
+	return slices.ContainsFunc(f.Segments, operands.Concern)
 }
 
 func (x *exporter) concerns(title string) bool {

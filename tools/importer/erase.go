@@ -38,7 +38,8 @@ type eraser struct {
 }
 
 // Erase erases the users of a source. It reads and checks the whole source first, so that a misread file erases nobody. It
-// does not slow down for the copy in PostgreSQL, because member lists omit the users whom the cluster has erased.
+// does not slow down for the copy in PostgreSQL, because member lists omit the users whom the cluster has erased. Only
+// WaitForCopy has it count their rows first: see [rowCounter].
 //
 // The receipt is nil unless all users were erased. Erase may return both a receipt and an error, if PostgreSQL still has
 // rows of some of the users.
@@ -86,7 +87,7 @@ func (e *eraser) eraseAll(ctx context.Context) error {
 		return err
 	}
 	if e.o.WaitForCopy {
-		e.rows = newRowCounter(ctx, e.headcount)
+		e.rows = newRowCounter(ctx, e.headcount, e.read)
 	}
 	began := time.Now()
 	e.show(display.NewBar(e.o.Out, "erasing", e.read), nil)

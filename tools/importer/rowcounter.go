@@ -9,31 +9,36 @@ import (
 	"headcount/internal/wait"
 )
 
-// countRowsMax bounds how long an erasure waits for a count, because it must go ahead whatever happens to PostgreSQL.
-const countRowsMax = 5 * time.Second
+// An erasure must go ahead whatever happens to PostgreSQL, so all of its counts together have only so much time.
+const (
+	countRowsMin     = 5 * time.Second
+	countRowsPerUser = 100 * time.Microsecond
+)
 
 // rowCounter counts the rows of users before they are erased. The copy deletes them later, and tells nobody how many they were.
 // After one failure it asks no more, and has no total. Any goroutine may use it.
 type rowCounter struct {
 	headcount *client.Client
+	deadline  time.Time
 	earlier   client.Version // the writes from before the erasure, so that no count waits for the erasures themselves
 
 	rows   atomic.Int64
 	failed atomic.Bool
 }
 
-func newRowCounter(ctx context.Context, headcount *client.Client) *rowCounter {
-	ctx, cancel := context.WithTimeout(ctx, countRowsMax)
+func newRowCounter(ctx context.Context, headcount *client.Client, users int64) *rowCounter {
+	deadline := time.Now().Add(countRowsMin + time.Duration(users)*countRowsPerUser)
+	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	found, err := headcount.Remains(ctx, nil)
-	c := &rowCounter{headcount: headcount, earlier: found.Version}
+	c := &rowCounter{headcount: headcount, deadline: deadline, earlier: found.Version}
 	c.failed.Store(err != nil || found.Version.String() == "") // without PostgreSQL, or from a node of 0.7.0
 	return c
 }
 
 // add counts the rows of some users, and returns which users have any.
 func (c *rowCounter) add(ctx context.Context, ids []string) map[string]bool {
-	ctx, cancel := context.WithTimeout(ctx, countRowsMax)
+	ctx, cancel := context.WithDeadline(ctx, c.deadline)
 	defer cancel()
 	for !c.failed.Load() {
 		switch found, err := c.headcount.Remains(ctx, ids, client.AtLeast(c.earlier)); {

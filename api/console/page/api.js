@@ -58,14 +58,16 @@ export class Failure extends Error {
 export const hasStatus = (error, ...statuses) => error instanceof Failure && statuses.includes(error.status);
 
 /** Outage is a failure that is not about the request, and that may end by itself. */
-export class Outage extends Failure {}
+export class Outage extends Failure {
+  route = ""; // that has met it, or "" if nothing has answered
+}
 
 // The routes whose last request met an outage. "" stands for all of them, if nothing has answered.
 const failing = new Set();
 
 /**
- * connection tells of what concerns the whole page, whichever request finds it out: "recovery" when an outage has ended, and
- * "unauthorized" when the node has refused the present token, or wants one.
+ * connection tells of what concerns the whole page, whichever request finds it out: "recovery" when the outage of the route in its
+ * detail has ended, and "unauthorized" when the node has refused the present token, or wants one.
  */
 export const connection = new EventTarget();
 
@@ -114,7 +116,7 @@ export async function send(path, { seconds = 6, signal, question, method = quest
   }
   signal?.throwIfAborted();
   if (reply.ok) {
-    if ([failing.delete(""), failing.delete(route)].includes(true)) connection.dispatchEvent(new Event("recovery"));
+    for (const detail of ["", route]) if (failing.delete(detail)) connection.dispatchEvent(new CustomEvent("recovery", { detail }));
     return { body, headers: reply.headers };
   }
   if (reply.status === 401) refuse(sent);
@@ -122,9 +124,12 @@ export async function send(path, { seconds = 6, signal, question, method = quest
   if (isOutage) failing.add(route);
   const problem = problemIn(reply.headers.get("Content-Type") ?? "", await body.text());
   const said = problem?.detail ?? problem?.reasons?.join("; ");
+  const message = said ?? `A proxy between you and Headcount answers with error ${reply.status}`;
+  if (!isOutage) throw new Failure(message, reply.status, problem);
   // A node explains a 503 in an operator's terms.
-  if (said && reply.status === 503) throw new Outage(`Headcount cannot do this at the moment. For your administrator: ${said}`, 503, problem);
-  throw new (isOutage ? Outage : Failure)(said ?? `A proxy between you and Headcount answers with error ${reply.status}`, reply.status, problem);
+  const outage = new Outage(said && reply.status === 503 ? `Headcount cannot do this at the moment. For your administrator: ${said}` : message, reply.status, problem);
+  outage.route = route;
+  throw outage;
 }
 
 /** @param {string} sent the token of a request that got 401, or "" */

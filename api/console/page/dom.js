@@ -132,12 +132,13 @@ export const sentence = (clause) => clause.charAt(0).toUpperCase() + clause.slic
 /** @type {(error: unknown, lead?: string) => HTMLElement} The lead is a sentence about what follows from the error. */
 export function failed(error, lead) {
   const cause = sentence(error instanceof Error ? error.message : `${error}`);
-  return h("p", { class: "notice bad" }, lead ? lead + " " : [], error instanceof Outage ? h("span", { class: "outage" }, cause) : cause);
+  return h("p", { class: "notice bad" }, lead ? lead + " " : [], error instanceof Outage ? h("span", { class: "outage", "data-route": error.route }, cause) : cause);
 }
 
 // When an outage ends, its notices stop reporting it. They still say what was not done.
-connection.addEventListener("recovery", () => {
+connection.addEventListener("recovery", (event) => {
   for (const cause of document.querySelectorAll(".outage")) {
+    if (cause.getAttribute("data-route") !== /** @type {CustomEvent<string>} */ (event).detail) continue;
     cause.parentElement?.classList.remove("bad");
     cause.replaceWith("Headcount was not available, but answers again now.");
   }

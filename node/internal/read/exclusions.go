@@ -48,12 +48,8 @@ func (rd *Reader) EmptyAmong(r Freshness, id []byte, operands audience.Operands)
 		if err != nil {
 			return nil, err
 		}
-		empty := slices.Clone(operands)
-		_, err = stamped(s.Counts(), func(of shards.Counted) {
-			visitCounts(of, rd.Clock.Now(), operands, func(title string, _ int64) {
-				empty = slices.DeleteFunc(empty, func(o audience.Operand) bool { return o.Matches(title) })
-			})
-		})
+		var empty audience.Operands
+		_, err = stamped(s.Counts(), func(of shards.Counted) { empty = emptyIn(of, rd.Clock.Now(), operands) })
 		return empty, err
 	})
 	if err != nil || len(operands) == 0 {
@@ -61,4 +57,25 @@ func (rd *Reader) EmptyAmong(r Freshness, id []byte, operands audience.Operands)
 	}
 	sizes, err := rd.Sizes(r, operands)
 	return slices.DeleteFunc(operands, func(o audience.Operand) bool { return o.SizeIn(sizes) > 0 }), err
+}
+
+// emptyIn returns the operands that have no members in one shard. It runs for each request, so it compares a title only with the
+// categories that are still in doubt.
+func emptyIn(of shards.Counted, now int64, operands audience.Operands) (empty audience.Operands) {
+	var categories audience.Operands
+	for _, o := range operands {
+		if o.Kind == audience.Category {
+			categories = append(categories, o)
+		} else if count, _ := of.Count(now, []byte(o.Name)); count == 0 {
+			empty = append(empty, o)
+		}
+	}
+	if categories != nil {
+		of.Counts(now, func(title string, _ int64) {
+			if categories.Match(title) {
+				categories = slices.DeleteFunc(categories, func(o audience.Operand) bool { return o.Matches(title) })
+			}
+		})
+	}
+	return append(empty, categories...)
 }

@@ -150,7 +150,7 @@ func (rd *Reader) viewOf(operands audience.Operands) (view memberlists.View, lat
 	})
 	state := rd.Document.Newest()
 	view = memberlists.View{Now: rd.Clock.Now, BucketSeconds: state.Birth.BucketSeconds, Sizes: make(map[string]int64)}
-	if check := state.Copy.Check; check.More || slices.ContainsFunc(check.Differing, operands.Match) {
+	if check := state.Copy.Check; check.More || slices.ContainsFunc(check.Differing, operands.Concern) {
 		view.Doubt = memberlists.ErrDiffers
 	}
 	for _, s := range counts {

@@ -17,11 +17,12 @@ type Remains struct {
 	Incarnation  string
 	HashKey      [16]byte
 	Suppressions int64
+	IsLastKey    bool
 }
 
 // sqlHashKey finds the key with the most suppressions, or else the one that the cluster with an incarnation has stored.
 const sqlHashKey = `
-SELECT hash_key, users FROM (
+SELECT hash_key, users, hash_key IN (SELECT hash_key FROM headcount_hash_keys WHERE fingerprint = $1) FROM (
     SELECT hash_key, count(*) AS users FROM headcount_hash_keys JOIN headcount_suppressions USING (fingerprint)
     WHERE until > now() GROUP BY hash_key
     UNION ALL SELECT hash_key, 0 FROM headcount_hash_keys WHERE fingerprint = $1
@@ -50,7 +51,7 @@ func ReadRemains(ctx context.Context, config *pgx.ConnConfig) (r Remains, err er
 		return r, fmt.Errorf("read the cursors: %w", err)
 	}
 	var key []byte
-	err = tx.QueryRow(ctx, sqlHashKey, []byte(r.Incarnation)).Scan(&key, &r.Suppressions)
+	err = tx.QueryRow(ctx, sqlHashKey, []byte(r.Incarnation)).Scan(&key, &r.Suppressions, &r.IsLastKey)
 	if err != nil && !errors.Is(err, pgx.ErrNoRows) && !database.IsSchemaMissing(err) {
 		return r, fmt.Errorf("read the hash key, for which the role needs GRANT SELECT ON headcount_hash_keys: %w", err)
 	}
