@@ -38,6 +38,9 @@ func printAllHistory(ctx context.Context, r *reading, prefix, format string) err
 	if err != nil {
 		return err
 	}
+	if strings.HasSuffix(prefix, "*") {
+		warn(r.Command, "--prefix takes the star as part of the titles: for a category, leave it out")
+	}
 	file, err := r.headcount.DownloadHistory(ctx, cmp.Or(f, client.CSV), append(r.options, client.Prefix(prefix))...)
 	if err != nil {
 		return err

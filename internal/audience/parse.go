@@ -89,7 +89,11 @@ func (p *parser) all() Term {
 	case tokenNot:
 		p.fail(p.token.at, reasonBareNot)
 	case tokenOperand, tokenOpen:
-		p.fail(p.token.at, reasonNoOperator)
+		reason := reasonNoOperator
+		if p.token.operand.Kind == Category {
+			reason += `, and a category's star after them, as in "New York:"*`
+		}
+		p.fail(p.token.at, reason)
 	}
 	return t
 }

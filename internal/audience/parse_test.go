@@ -91,6 +91,7 @@ var refused = []struct {
 	{"a OR intent:*:auto", 6, "only at the end"},
 	{"*auto", 1, "only at the end"},
 	{"ads-**", 1, "only at the end"},
+	{"New York:*", 5, `"New York:"*`},
 	{"a * b", 3, "operator is missing"},
 	{`a AND SAMPLE(10, "x")`, 7, "a percentage and a name"},
 	{`a AND SAMPLE(10%)`, 7, "a percentage and a name"},

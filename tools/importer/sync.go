@@ -36,8 +36,8 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 	if err != nil {
 		return fmt.Errorf("reading the expression of %q, which may need a newer release of this command: %w", name, err)
 	}
-	if e.Operands.Match(title) {
-		return fmt.Errorf("the audience %q is made from the segment %q, which would be overwritten: give --to another title", name, title)
+	if err := checkTarget(e, name, title); err != nil {
+		return err
 	}
 	for _, o := range e.Operands {
 		if !slices.Contains(e.Excluded(), o) && m.isEmpty(ctx, o) { // the node refuses the list if an excluded one is
@@ -59,6 +59,19 @@ func Sync(ctx context.Context, o Options, name, title string, listing ...client.
 		}
 		return err
 	})
+}
+
+// checkTarget refuses to keep an audience in a segment that it is made from.
+func checkTarget(e audience.Expr, name, title string) error {
+	for _, o := range e.Operands {
+		switch {
+		case o.Matches(title) && o.Kind == audience.Category:
+			return fmt.Errorf("the audience %q is made from %s, whose segment %q would be overwritten: give --to a title outside it, or narrow the category", name, o.Phrase(), title)
+		case o.Matches(title):
+			return fmt.Errorf("the audience %q is made from %s, which would be overwritten: give --to another title", name, o.Phrase())
+		}
+	}
+	return nil
 }
 
 // isEmpty reports whether a segment or a category is known to have no members.

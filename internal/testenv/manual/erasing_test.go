@@ -22,6 +22,18 @@ func sectionOf(t *testing.T, page, heading string) []example {
 	return steps
 }
 
+// follower returns a function that runs examples, and wants their output.
+func follower(t *testing.T, terminal *terminal) func(...example) {
+	return func(steps ...example) {
+		t.Helper()
+		for _, step := range steps {
+			if output, err := terminal.run(step.code); err != nil || !matches(step.output, output) {
+				t.Fatalf("%s\nprinted (error: %v):\n%s\nwant:\n%s", step.code, err, output, step.output)
+			}
+		}
+	}
+}
+
 func TestErasingAndBringingBackASegment(t *testing.T) {
 	testenv.Slow(t)
 	needPrograms(t, "bash", "psql", "pg_dump", "pg_restore", "sha256sum")
@@ -36,15 +48,7 @@ func TestErasingAndBringingBackASegment(t *testing.T) {
 	}
 	server.Path, server.RawQuery = "", ""
 	_, o := startCluster(t, local.Options{Postgres: database.URL(), Settings: local.Settings{"http": {"member_lists: true"}}})
-	terminal := openTerminal(t, o.Port)
-	follow := func(steps ...example) {
-		t.Helper()
-		for _, step := range steps {
-			if output, err := terminal.run(step.code); err != nil || !matches(step.output, output) {
-				t.Fatalf("%s\nprinted (error: %v):\n%s\nwant:\n%s", step.code, err, output, step.output)
-			}
-		}
-	}
+	follow := follower(t, openTerminal(t, o.Port))
 	follow(example{output: "…\n", code: fmt.Sprintf(`cd %q; export PATH=$PWD:$PATH HEADCOUNT_POSTGRES_URL=%q; server=%q
 printf 'email\nann@example.com\nBob@Example.com\n' >leavers.csv
 printf '%%s\n' id,segment,expiry {ann,bob}@example.com,buyers,never ann@example.com,optout,never cy,optout,never di,optout,$(($(date +%%s) + 86400)) |

@@ -12,15 +12,7 @@ func TestMovingAnAnonymousID(t *testing.T) {
 	testenv.Slow(t)
 	needPrograms(t, "bash", "jq")
 	_, o := startCluster(t, local.Options{})
-	terminal := openTerminal(t, o.Port)
-	follow := func(steps ...example) {
-		t.Helper()
-		for _, step := range steps {
-			if output, err := terminal.run(step.code); err != nil || !matches(step.output, output) {
-				t.Fatalf("%s\nprinted (error: %v):\n%s\nwant:\n%s", step.code, err, output, step.output)
-			}
-		}
-	}
+	follow := follower(t, openTerminal(t, o.Port))
 	// After each of a script's commands, the function notes the audiences of the user $watched. "a" sorts before "optout".
 	follow(example{output: "…\n", code: fmt.Sprintf(`cd %q; export PATH=$PWD:$PATH
 headcount set write.expiry_step 1h
@@ -39,16 +31,17 @@ export watched=ann@example.com
 headcount get ann@example.com | diff before -; headcount get anon-17; cat handed-out
 `})
 
-	// Odd names, a later expiry of the account, and an opt-out that only the account has.
-	follow(example{output: "never\nnever\nnever\n", code: `watched=-bob
+	// Odd names, a later expiry of the account, and an opt-out that only the account has, and a synced audience.
+	follow(example{output: "never\nnever\nnever\nabsent\n", code: `watched=-bob
 {
 headcount put -- -bob optout; headcount put --expires-in never -- -bob sports
 for title in a sports '-c\d "$e" *'; do headcount put --expires-in 2d -- 'anon 18' "$title"; done
+headcount put --expires-in never -- 'anon 18' synced
 bash move-id 'anon 18' -bob
 } >/dev/null
-headcount get -- -bob sports; headcount get -- -bob optout; headcount get 'anon 18' optout
+headcount get -- -bob sports; headcount get -- -bob optout; headcount get 'anon 18' optout; headcount get -- -bob synced 2>/dev/null
 [ "$(headcount get -- -bob '-c\d "$e" *')" != absent ]; cat handed-out
-bash move-id -bob -bob && echo moved onto itself || true
+bash move-id -bob -bob 2>/dev/null && echo moved onto itself || true
 `})
 
 	follow(example{output: "…\"cy\" is suppressed until …\n…\"di\" is suppressed permanently\n…\"anon-21\" is suppressed permanently\nID SEGMENT EXPIRES\n", code: `watched=
