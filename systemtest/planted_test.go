@@ -208,7 +208,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a half replaced segment is counted",
-		file: "node/internal/read/sum.go", old: "max(one, other), titles)", new: "max(one, other), nil)",
+		file: "node/internal/read/sum.go", old: "max(one, other), operands)", new: "max(one, other), nil)",
 		test: "./node -run TestAStuckReplacement",
 	},
 	{
@@ -223,7 +223,7 @@ var plantedBugs = []plantedBug{
 	},
 	{
 		name: "a member list takes PostgreSQL at its word",
-		file: "pg/memberlists/check.go", old: "case byRows && byMemory:", new: "case byRows:",
+		file: "pg/memberlists/check.go", old: "case !byMemory:", new: "case false:",
 		test: "./systemtest -run TestListsOfADamagedTable",
 	},
 	{

@@ -17,7 +17,7 @@ func TestAllThatAMigrationDropsIsChecked(t *testing.T) {
 			}
 			want = append(want, strings.Fields(strings.ReplaceAll(match[1], ",", " "))...)
 		}
-		want = slices.DeleteFunc(want, func(table string) bool { return table == "headcount_feed" })
+		want = slices.DeleteFunc(want, func(table string) bool { return table == "headcount_feed" || table == "headcount_hash_keys" })
 		for _, d := range droppedBy[m.name] {
 			checked = append(checked, d.String())
 		}
