@@ -48,13 +48,14 @@ func TestAnAudienceIsFollowed(t *testing.T) {
 	})).Want(t, 1, `nobody was added to "vip"`)
 
 	t.Log("a user is erased after being listed")
+	s.run("rm", "ann", "vip").Want(t, 0, "deleted") // a segment that is equal is not listed at all
 	erase := sync.OnceFunc(func() { s.run("rm", "cy", "--suppress", "none") })
 	syncAt(s.through(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
 		if r.URL.Path == "/users" {
 			erase()
 		}
 		node.ServeHTTP(w, r)
-	})).Want(t, 0, "2 members before, 2 now")
+	})).Want(t, 0, "1 member before, 2 now")
 	s.awaitMembers("ann", "di")
 
 	s.put("optout", "never", "ann", "di")
