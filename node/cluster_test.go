@@ -223,7 +223,12 @@ func (c *testCluster) sameEverywhere() {
 			indexes := make(map[uint64]bool)
 			digests := make(map[string]bool)
 			for id, n := range c.nodes {
-				status := n.shards.Core().Shards[shard].Replica.Load().Report().Replica
+				r := n.shards.Core().Shards[shard].Replica.Load()
+				if r == nil { // a node that has joined is ready before it has all its replicas
+					seen = append(seen, id+": no replica")
+					return false
+				}
+				status := r.Report().Replica
 				indexes[status.Index], digests[status.Digest] = true, true
 				seen = append(seen, fmt.Sprintf("%s: %d %s", id, status.Index, status.Digest))
 			}
