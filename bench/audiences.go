@@ -121,7 +121,7 @@ func (c *audiencesCommand) measureClusters(ctx context.Context, held holding, qu
 	return nil
 }
 
-// measureQuestions asks the questions by turns, so that their times can be compared on a machine whose speed varies.
+// measureQuestions interleaves the questions, so that a change of the machine's speed affects all alike.
 func (c *audiencesCommand) measureQuestions(ctx context.Context, clusters []*store, questions []question, found *report.Jobs) {
 	var turns []drive.Turn
 	for _, q := range questions {
