@@ -219,7 +219,7 @@ func resyncCommand() (c *cobra.Command) {
 			}
 			return summary(done), err
 		})
-	c.Flags().BoolVar(&force, "force", false, "resync even if PostgreSQL lacks writes (a gap), has far fewer memberships than the cluster, has quarantined writes, or has suppressions that were made with another hash key")
+	c.Flags().BoolVar(&force, "force", false, "resync even if PostgreSQL lacks writes (a gap), has far fewer memberships than the cluster, has quarantined writes, or has suppressions or samples from another hash key")
 	c.Flags().BoolVar(&dry, "dry-run", false, "only name the segments that would shrink by more than 25%; change nothing, and refuse no writes")
 	return c
 }

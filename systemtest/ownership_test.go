@@ -567,7 +567,8 @@ func TestANewClusterBesideEarlierRows(t *testing.T) {
 				t.Error("the earlier cluster's watch has ended")
 			}
 			if decision == "resync" {
-				s.resync()
+				s.run("resync").Want(t, 1, "nothing was changed: PostgreSQL is from a cluster with another hash key")
+				s.run("resync", "--force").Want(t, 0, "is equal to PostgreSQL")
 				s.awaitMembers("u1")
 			} else {
 				s.run("dismiss", string(finding.PostgresTaken)).Want(t, 0, "")

@@ -52,5 +52,7 @@ type Flaws struct {
 	Quarantined int64 // rows
 	Gaps        int64 // shards, of any cluster, whose cursor was moved over writes that the database had lost
 
+	OtherSamples bool // all clusters that have copied to it had another hash key
+
 	GapNotes string // tells those gaps from any other
 }

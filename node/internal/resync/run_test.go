@@ -21,6 +21,7 @@ func TestWhatRaisesDoubtsAboutPostgreSQL(t *testing.T) {
 		"none of a larger cluster": {held: 1001, want: "the right database"},
 		"a gap":                    {flaws: shared.Flaws{Gaps: 1}, want: "has a gap"},
 		"another hash key":         {flaws: shared.Flaws{Foreign: 2}, want: "2 suppressions"},
+		"other samples":            {flaws: shared.Flaws{OtherSamples: true}, want: "holdouts"},
 		"quarantined writes":       {flaws: shared.Flaws{Quarantined: 3}, want: "3 writes in the table quarantine"},
 	} {
 		doubts := doubtsOf(c.flaws, c.held, c.copied)

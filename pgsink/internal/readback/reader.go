@@ -95,6 +95,11 @@ FROM headcount_suppressions AS note WHERE fingerprint = $3`
 
 	sqlQuarantined = `SELECT count(*), to_regclass('headcount_suppressions') IS NOT NULL FROM quarantine WHERE op <> 'put' OR expiry > $1::bigint`
 	sqlForeign     = `SELECT count(*) FROM headcount_suppressions WHERE until > to_timestamp($1::bigint) AND fingerprint <> $2`
+
+	sqlMayReadKeys = `SELECT has_table_privilege('headcount_hash_keys', 'SELECT')`
+
+	// A row under an incarnation, which is longer than a fingerprint, is from a release that has samples.
+	sqlHadOtherKey = `SELECT (bool_or(length(fingerprint) > 8) AND bool_and(hash_key <> $1)) IS TRUE FROM headcount_hash_keys`
 )
 
 // Progress implements [resync.Database].
@@ -114,9 +119,24 @@ func (r Reader) Flaws(ctx context.Context, at resync.Mark) (f resync.Flaws, err 
 		if err := tx.QueryRow(ctx, sqlQuarantined, at.Now).Scan(&f.Quarantined, &hasSuppressions); err != nil || !hasSuppressions {
 			return err
 		}
-		return tx.QueryRow(ctx, sqlForeign, at.Now, writer.Fingerprint(at.HashKey)).Scan(&f.Foreign)
+		if err := tx.QueryRow(ctx, sqlForeign, at.Now, writer.Fingerprint(at.HashKey)).Scan(&f.Foreign); err != nil {
+			return err
+		}
+		f.OtherSamples, err = hadOtherKey(ctx, tx, at.HashKey)
+		return err
 	})
 	return f, err
+}
+
+// hadOtherKey reports whether earlier clusters have had samples, and none of them this hash key. A node's role need not be
+// allowed to read the keys.
+func hadOtherKey(ctx context.Context, tx pgx.Tx, own [16]byte) (differs bool, _ error) {
+	var mayRead bool
+	if err := tx.QueryRow(ctx, sqlMayReadKeys).Scan(&mayRead); err != nil || !mayRead {
+		return false, err
+	}
+	err := tx.QueryRow(ctx, sqlHadOtherKey, own[:]).Scan(&differs)
+	return differs, err
 }
 
 // Count implements [resync.Database].
