@@ -26,7 +26,13 @@ import (
 // other work goes on, and an import is never left in doubt.
 func TestBulkOverload(t *testing.T) {
 	harness.ParallelHeavy(t)
-	c := harness.StartCluster(t, harness.Settings{Shards: 1})
+	// The senders share the nodes' processors, so a node may stand still for seconds. An election or a timeout would then
+	// leave outcomes unknown, whatever the node has admitted.
+	c := harness.StartCluster(t, harness.Settings{
+		Shards: 1,
+		Raft:   map[string]string{"heartbeat_timeout": "8s", "election_timeout": "8s", "leader_lease_timeout": "8s"},
+		More:   "write: {timeout: 20s}\n",
+	})
 	n := c.Nodes[0]
 	flood := workload.StartFlood(t, n)
 	flood.AwaitRefusal(t)
