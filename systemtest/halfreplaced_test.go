@@ -167,6 +167,8 @@ func TestHalfASmallReplacementAfterOlderDisks(t *testing.T) {
 	m.run(saysIncomplete, "resync")
 	m.wantIncomplete()
 	harness.Command(t, "export", "--segment", "optout", "--dsn", m.database, "--url", m.n.Base).Want(t, 1, "half")
+	time.Sleep(time.Second) // the time of a finding's latest event has whole seconds
+	m.run(saysIncomplete, "resync")
 	m.run("", "dismiss", "segment-incomplete")
 	if _, err := harness.Download(t.Context(), m.n, "optout"); err != nil {
 		t.Error(err)
