@@ -8,11 +8,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"headcount/internal/finding"
+	"headcount/pgsink"
 	"headcount/systemtest/internal/harness"
 	"headcount/systemtest/internal/postgres"
 	"headcount/systemtest/internal/workload"
@@ -99,8 +101,45 @@ func takeDatabaseOver(c *harness.Cluster) {
 func goOnWithoutResync(c *harness.Cluster) {
 	c.T.Helper()
 	takeDatabaseOver(c)
+	dismissResyncNeeded(c)
+}
+
+// dismissResyncNeeded first waits for the report of all missing writes, because a later report brings the finding back.
+func dismissResyncNeeded(c *harness.Cluster) {
+	c.T.Helper()
+	behind := awaitShardsBehindPostgres(c)
+	c.AwaitFindings(harness.FindingWithin, fmt.Sprint("resync-needed naming the shards ", behind), func(list []finding.Finding) bool {
+		return slices.ContainsFunc(list, func(f finding.Finding) bool {
+			isUnnamed := func(shard int) bool { return !slices.Contains(f.Shards, shard) }
+			return f.Code == finding.ResyncNeeded && !slices.ContainsFunc(behind, isUnnamed)
+		})
+	})
 	harness.Command(c.T, "dismiss", string(finding.ResyncNeeded), "--url", c.FirstRunning().Base).Want(c.T, 0, "dismissed")
 	c.AwaitNoFinding(finding.ResyncNeeded)
+}
+
+// awaitShardsBehindPostgres waits until the copy of each shard works, and returns the shards that lack writes which PostgreSQL has.
+func awaitShardsBehindPostgres(c *harness.Cluster) (behind []int) {
+	c.T.Helper()
+	harness.Eventually(c.T, harness.FindingWithin, "the copy of each shard working", func() error {
+		behind = nil
+		for _, n := range c.Running() {
+			var view struct{ Postgres pgsink.Status }
+			if err := harness.Get(c.T.Context(), n.Base+"/cluster", &view); err != nil {
+				return err
+			}
+			for _, stream := range view.Postgres.Streams {
+				if stream.Failure != "" {
+					return fmt.Errorf("shard %d: %s", stream.Shard, stream.Failure)
+				}
+				if stream.Ahead != nil {
+					behind = append(behind, int(stream.Shard))
+				}
+			}
+		}
+		return nil
+	})
+	return behind
 }
 
 // What was written after a backup is reported and comes back from PostgreSQL. So does everything, without one.
@@ -121,9 +160,10 @@ func TestWhatOnlyPostgresHas(t *testing.T) {
 		}
 		c.Start(n)
 		c.WaitReady(n)
-		if takeDatabaseOver(c); restores {
+		takeDatabaseOver(c)
+		if restores {
 			harness.WaitSaying(t, "writes that the cluster lacks", "status", "--url", n.Base)
-			harness.Command(t, "dismiss", string(finding.ResyncNeeded), "--url", n.Base).Want(t, 0, "")
+			dismissResyncNeeded(c)
 		}
 		harness.Command(t, "import", "--from", "postgres", "--dsn", database, "--url", n.Base).Want(t, 0, fmt.Sprintf("read %d records", len(want)))
 		workload.Verify(t, c.Nodes, want, 60, database)
