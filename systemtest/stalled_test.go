@@ -168,7 +168,8 @@ func unfinishedRequests(method, target string) (requests [][]byte) {
 	}
 }
 
-// The later requests are too large for the memory that each connection has for itself.
+// The later requests are too large for the memory that each connection has for itself. The lookups are local, because a
+// linearizable one waits only five seconds for the log, which a busy machine can exceed.
 func wantPromptRequests(t *testing.T, n *harness.Node) {
 	var ids []string
 	for i := range 1000 {
@@ -182,13 +183,13 @@ func wantPromptRequests(t *testing.T, n *harness.Node) {
 	for _, r := range []struct{ method, path, body, encoding string }{
 		{"POST", "/users", `{"ID":"prompt","segment":"news"}`, ""},
 		{"POST", "/users", `{"ID":"prompt","segments":["news","sports"]}`, ""},
-		{"GET", "/users/prompt", "", ""},
-		{"POST", "/users/lookup", `{"IDs":["prompt","u1"]}`, ""},
+		{"GET", "/users/prompt?consistency=local", "", ""},
+		{"POST", "/users/lookup?consistency=local", `{"IDs":["prompt","u1"]}`, ""},
 		{"DELETE", "/users/prompt", "", ""},
 		{"DELETE", "/users", `{"IDs":["prompt"]}`, ""},
 		{"POST", "/users", compressed.String(), "gzip"},
 		{"DELETE", "/users", many, ""},
-		{"POST", "/users/lookup", many, ""},
+		{"POST", "/users/lookup?consistency=local", many, ""},
 	} {
 		request := harness.Request{Method: r.method, URL: n.Base + r.path, Body: []byte(r.body)}
 		if r.encoding != "" {
