@@ -57,7 +57,7 @@ RACE_FLAGS_short = -short
 # Otherwise each of a hundred packages sleeps for a second after its last test.
 test-long race: export GORACE = atexit_sleep_ms=0
 
-.PHONY: help run seed build dist client-module test test-long test-gate test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile commands migrate-up migrate-down deps clean
+.PHONY: help run seed build dist client-module test test-long test-gate test-all test-programs test-compose test-package race matrix life night files chaos planted lint fuzz bench profile manual migrate-up migrate-down deps clean
 .DEFAULT_GOAL := help
 
 help:
@@ -164,8 +164,9 @@ profile: ## renew default.pgo, the profile that headcount is compiled with, from
 	@scripts/deps.sh postgresql
 	@scripts/profile.sh
 
-commands: ## renew docs/COMMANDS.md from the help of the commands
+manual: ## renew docs/COMMANDS.md and the findings in docs/MONITORING.md from the code
 	$(GO) test -count=1 -run TestCommandsPageIsCurrent ./internal/testenv/manual -renew
+	$(GO) test -count=1 -run TestFindingsPageIsCurrent ./internal/finding -renew
 
 migrate-up: ## bring the database at HEADCOUNT_POSTGRES_URL to the newest schema
 	$(GO) run . migrate up --dsn "$(HEADCOUNT_POSTGRES_URL)"

@@ -385,3 +385,13 @@ func TestAlertsNameTheirPlaceInTheManual(t *testing.T) {
 		}
 	}
 }
+
+// The rule must pass on the severity of every finding, and neither choose codes nor set a severity of its own.
+func TestTheAlertOfAFindingIsAsTheManualSays(t *testing.T) {
+	_, rule, _ := strings.Cut(string(read(t, "alerts.yml")), "- alert: HeadcountFinding\n")
+	rule, _, _ = strings.Cut(rule, "- alert: ")
+	const expression = `max by (job, code, severity, node_id) (headcount_finding{job="headcount", severity!="info", cause=""})`
+	if !strings.Contains(rule, "expr: "+expression+"\n") || !strings.Contains(rule, "for: 1m") || strings.Contains(rule, "labels:") {
+		t.Errorf("HeadcountFinding is not the alert that docs/MONITORING.md describes:\n%s", rule)
+	}
+}

@@ -2,9 +2,7 @@ package finding
 
 import (
 	"math/rand/v2"
-	"os"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 )
@@ -158,17 +156,9 @@ func TestAFindingIsDismissedAlthoughItsNodeHasForgottenTheEvent(t *testing.T) {
 	}
 }
 
-func TestEveryCodeIsExplained(t *testing.T) {
-	page, err := os.ReadFile("../../docs/MONITORING.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestEveryKindIsWhole(t *testing.T) {
 	for i, kind := range Kinds {
-		anchor := `<a id="` + string(kind.Code) + `"></a>`
-		if !strings.Contains(string(page), anchor) {
-			t.Errorf("docs/MONITORING.md has no %s", anchor)
-		}
-		if kind.Code.rank() != i || kind.Advice == "" || kind.Severity.rank() < 0 || kind.Event && !kind.Lasts {
+		if kind.Code.rank() != i || kind.Meaning == "" || kind.Advice == "" || kind.Event && !kind.Lasts {
 			t.Errorf("%+v is there twice, or is not whole", kind)
 		}
 	}

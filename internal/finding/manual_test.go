@@ -1,63 +1,82 @@
 package finding
 
 import (
+	"flag"
+	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-func readText(t *testing.T, path string) string {
-	t.Helper()
-	text, err := os.ReadFile(path)
+var renew = flag.Bool("renew", false, "write the findings into docs/MONITORING.md")
+
+const (
+	pagePath = "../../docs/MONITORING.md"
+	marker   = "<!-- The rest of this page is generated from internal/finding by `make manual`. -->\n"
+)
+
+var sections = []struct {
+	severity       Severity
+	heading, intro string
+}{
+	{Critical, "Critical", "Requests fail, data is at stake, or one more fault would stop the cluster. Act at once."},
+	{Warning, "Warnings", "The cluster works, but that may end."},
+	{Info, "Information", "These findings may be intended, and raise no alert."},
+}
+
+var (
+	// literal matches a command with its arguments, a flag, or the name of a setting, a file or a table.
+	literal = regexp.MustCompile(`headcount [a-z]+( (--[a-z-]+|[a-z]+([-._][a-z]+)+|NODE|up|auto)\b)*|--[a-z-]+|\w+(_\w+|\.[a-z_]{3,})`)
+	mention = regexp.MustCompile(`(?:"([^"]+)" in )?docs/(\w+\.md)`)
+)
+
+func TestFindingsPageIsCurrent(t *testing.T) {
+	page, err := os.ReadFile(pagePath)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return string(text)
-}
-
-// codesUnder returns what pattern captures between a heading of the manual and the next heading, sorted.
-func codesUnder(t *testing.T, heading, pattern string) (codes []Code) {
-	t.Helper()
-	_, section, _ := strings.Cut(readText(t, "../../docs/MONITORING.md"), "\n"+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n#")
-	for _, match := range regexp.MustCompile(pattern).FindAllStringSubmatch(section, -1) {
-		codes = append(codes, Code(match[1]))
+	head, tables, found := strings.Cut(string(page), marker)
+	switch want := findingTables(); {
+	case !found:
+		t.Errorf("docs/MONITORING.md lacks the line %q", marker)
+	case *renew:
+		if err := os.WriteFile(pagePath, []byte(head+marker+want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	case tables != want:
+		t.Error("docs/MONITORING.md differs from the kinds of findings: run `make manual`")
 	}
-	slices.Sort(codes)
-	return codes
 }
 
-func codesOf(severity Severity) (codes []Code) {
-	for _, kind := range Kinds {
-		if kind.Severity == severity {
-			codes = append(codes, kind.Code)
+// findingTables gives each code an anchor of its name, to which the alerts link.
+func findingTables() string {
+	var page strings.Builder
+	for _, section := range sections {
+		fmt.Fprintf(&page, "\n### %s\n\n%s\n\n| Code | Meaning | What to do |\n|---|---|---|\n", section.heading, section.intro)
+		for _, kind := range Kinds {
+			if kind.Severity != section.severity {
+				continue
+			}
+			code := fmt.Sprintf("<a id=%q></a>`%[1]s`", kind.Code)
+			if kind.Lasts {
+				code += " (dismissible)"
+			}
+			advice := strings.ToUpper(kind.Advice[:1]) + kind.Advice[1:] + "."
+			fmt.Fprintf(&page, "| %s | %s | %s |\n", code, markdown(kind.Meaning), markdown(advice))
 		}
 	}
-	slices.Sort(codes)
-	return codes
+	return page.String()
 }
 
-func TestTheManualGivesEachFindingItsSeverity(t *testing.T) {
-	for heading, severity := range map[string]Severity{"### Critical": Critical, "### Warnings": Warning, "### Information": Info} {
-		if got, want := codesUnder(t, heading, `<a id="([a-z-]+)">`), codesOf(severity); !slices.Equal(got, want) {
-			t.Errorf("%s has %v, want %v", heading, got, want)
+// markdown sets the literals of a plain text as code, and turns its mentions of the manual into links.
+func markdown(text string) string {
+	return mention.ReplaceAllStringFunc(literal.ReplaceAllString(text, "`$0`"), func(words string) string {
+		parts := mention.FindStringSubmatch(words)
+		heading, page := parts[1], parts[2]
+		if heading == "" {
+			return fmt.Sprintf("[%s](%[1]s)", page)
 		}
-	}
-}
-
-func TestTheManualAndTheAlertsWakeSomebodyForTheSameFindings(t *testing.T) {
-	const linkInTable = "[|,] \\[`([a-z-]+)`\\]"
-	if got, want := codesUnder(t, "## What should wake somebody", linkInTable), codesOf(Critical); !slices.Equal(got, want) {
-		t.Errorf("the manual pages for %v, but the critical findings are %v", got, want)
-	}
-
-	// The rule must pass on the severity of every finding, and neither choose codes nor set a severity of its own.
-	_, rule, _ := strings.Cut(readText(t, "../../deploy/alerts.yml"), "- alert: HeadcountFinding\n")
-	rule, _, _ = strings.Cut(rule, "- alert: ")
-	const expression = `max by (job, code, severity, node_id) (headcount_finding{job="headcount", severity!="info", cause=""})`
-	if !strings.Contains(rule, "expr: "+expression+"\n") || !strings.Contains(rule, "for: 1m") || strings.Contains(rule, "labels:") {
-		t.Errorf("HeadcountFinding is not the alert that the manual describes:\n%s", rule)
-	}
+		return fmt.Sprintf("[%s](%s#%s)", heading, page, strings.ToLower(strings.ReplaceAll(heading, " ", "-")))
+	})
 }

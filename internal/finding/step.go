@@ -9,5 +9,6 @@ func StepAdvice(avoidable, written int64) string {
 		return ""
 	}
 	return fmt.Sprintf("%d%% of the rows written to PostgreSQL only move an expiry by less than an hour: to avoid these writes, "+
-		"use the settings write.expiry_step: 1h and write.expiry_step_applies_to: all (docs/PAGE_VIEWS.md)", min(100*avoidable/written, 100))
+		"use the settings write.expiry_step: 1h and write.expiry_step_applies_to: all "+
+		`(see "Rounding expiries" in docs/CLIENTS.md)`, min(100*avoidable/written, 100))
 }

@@ -18,7 +18,7 @@ var renew = flag.Bool("renew", false, "write docs/COMMANDS.md")
 const commandsHead = `# Commands
 
 This page has the help of every command, which ` + "`headcount help COMMAND`" + ` also prints. It is generated: to change it,
-change the help in package ` + "`cli`" + ` and run ` + "`make commands`" + `. The [tutorial](TUTORIAL.md) shows the commands in use.
+change the help in package ` + "`cli`" + ` and run ` + "`make manual`" + `. The [tutorial](TUTORIAL.md) shows the commands in use.
 
 A command exits with 0 if it succeeds, 1 if it fails and 2 if it is called wrongly, unless its help says otherwise.
 Messages, tables and JSON show a control character or a mark of direction as an escape, such as \u202e. Lists of IDs,
@@ -65,7 +65,7 @@ func TestCommandsPageIsCurrent(t *testing.T) {
 		}
 	}
 	if read(t, "docs/COMMANDS.md") != page {
-		t.Error("docs/COMMANDS.md differs from the help of the commands: run `make commands`")
+		t.Error("docs/COMMANDS.md differs from the help of the commands: run `make manual`")
 	}
 }
 
