@@ -9,6 +9,9 @@
 //
 // Nothing in it needs a length to be known in advance, so it can be piped. Whatever ends it early leaves a
 // frame without its end.
+//
+// Together, the header and the snapshots hold the memberships, the outbox with its window, the history, suppressions, order
+// values, saved audiences, watches, the replicated settings and the hash key.
 package backup
 
 import (

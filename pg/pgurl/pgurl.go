@@ -6,7 +6,20 @@
 // overlooks them if they are in the environment. Here each parameter of libpq 18 is honoured or refused by name: see
 // parameters. Names that libpq does not have are options of pgx, or settings for the server such as search_path.
 //
-// Unlike libpq, it has no default sslmode for a server on another machine.
+// Unlike libpq, it has no default sslmode for a server on another machine. The manual has the other differences that a user
+// is likely to meet. These are the rest:
+//
+//   - PGHOSTADDR does not concern an address or a service that names a host.
+//   - connect_timeout is in whole seconds, and 0 stands for the Connect of [Limits].
+//   - Keepalives are on by default: after 15 s, every 15 s, 9 times.
+//   - tcp_user_timeout is set on the socket on Linux, and is also sent to the server unless [IsPooled].
+//   - client_encoding only decides the check for names in the wrong encoding. Names are always sent as UTF-8.
+//   - verify-full takes the common name of a certificate without alternative names, unless an authority has name constraints.
+//   - sslcert and sslkey must be given together.
+//   - sslcrl and sslcrldir need verify-ca or verify-full, and a current list of version 2 from every authority in the chain.
+//     Without either, ~/.postgresql/root.crl is used if it exists.
+//   - ssl=true in a URL means sslmode=require, and so does requiressl=1 without an sslmode.
+//   - pool_max_conns lowers a node's [Budget].
 //
 // No error repeats the address, which may have a password.
 package pgurl

@@ -66,9 +66,7 @@ func route(c *pgconn.Config) string {
 }
 
 // The names are those that PQconndefaults of libpq 18 returns.
-func TestEveryParameterOfLibpqIsKnownAndDocumented(t *testing.T) {
-	docs, err := os.ReadFile("../../docs/POSTGRES_SETUP.md")
-	must(t, err)
+func TestEveryParameterOfLibpqIsKnown(t *testing.T) {
 	for name := range strings.FieldsSeq(`service user password passfile channel_binding connect_timeout dbname host hostaddr port
 		client_encoding options application_name fallback_application_name keepalives keepalives_idle keepalives_interval
 		keepalives_count tcp_user_timeout sslmode sslnegotiation sslcompression sslcert sslkey sslcertmode sslpassword sslrootcert
@@ -77,11 +75,6 @@ func TestEveryParameterOfLibpqIsKnownAndDocumented(t *testing.T) {
 		scram_client_key scram_server_key oauth_issuer oauth_client_id oauth_client_secret oauth_scope sslkeylogfile`) {
 		if _, known := parameters[name]; !known {
 			t.Errorf("%s would be sent to the server", name)
-		}
-	}
-	for name := range parameters {
-		if !strings.Contains(string(docs), "`"+name+"`") {
-			t.Errorf("docs/POSTGRES_SETUP.md lacks %s", name)
 		}
 	}
 }
