@@ -210,7 +210,7 @@ func TestAFileThatWasCutOff(t *testing.T) {
 
 func TestTheManualConvertsXandrsFile(t *testing.T) {
 	node := serveEmpty(t)
-	manual, err := os.ReadFile(filepath.Join("..", "docs", "IMPORT.md"))
+	manual, err := os.ReadFile(filepath.Join("..", "examples", "README.md"))
 	line := regexp.MustCompile(`(?s)\n(awk .*?) segments.txt \|\s+headcount import (.*?) -\n`).FindSubmatch(manual)
 	if line == nil {
 		t.Fatalf("the line is not in the manual: %v", err)

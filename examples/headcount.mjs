@@ -1,4 +1,4 @@
-// A Headcount client that needs only Node.js 26 or later. docs/CLIENTS.md explains its retries and its Writer.
+// A Headcount client that needs only Node.js 26 or later. docs/CLIENTS.md has examples.
 // The client and the writer come first, and HTTP last. All times are in seconds.
 
 import net from "node:net";
@@ -27,13 +27,28 @@ export class HeadcountError extends Error {
   }
 }
 
-/** Asks the nodes of one cluster. */
+/**
+ * Asks the nodes of one cluster.
+ *
+ * It keeps its connections open, and follows no redirect. When an attempt fails, it turns to the next URL, and waits for
+ * Retry-After plus a backoff of up to 5 seconds. `attempts` bounds the attempts over all nodes.
+ *
+ *     no connection, 429, or a node's own 503     is retried
+ *     a timeout, a broken connection, 408, 500,   is retried if the request is repeatable, and else fails with `unknown`
+ *       502, 504, or any other 503
+ *     any other 5xx                               fails with `unknown`
+ *     a certificate that is not trusted           fails once no node is trusted
+ *     any other error                             fails
+ *
+ * Reads, additions and removals with an order are repeatable. An error has `unknown` set if any attempt may have been applied.
+ * After that, the caller must wait before an opposite write without an order: see "Retries" in docs/API.md.
+ */
 export class Headcount {
   /**
    * @param {string[]} urls
    * @param {{token?: string, attempts?: number, timeout?: number, exactExpiries?: boolean}} options `timeout` is for each
    *   attempt. Keep it above the cluster's write.timeout. With `exactExpiries`, the nodes do not round the expiries of this
-   *   client's writes to write.expiry_step.
+   *   client's writes to write.expiry_step. With postgres.lag_max, keep `timeout` above 8. Counting an audience may need 30.
    */
   constructor(urls, { token = "", attempts = 8, timeout = 10, exactExpiries = false } = {}) {
     token = token?.trim() ?? "";
@@ -49,7 +64,7 @@ export class Headcount {
    * Adds or renews a membership, and returns the version of the write.
    * @param {string} user
    * @param {string} segment
-   * @param {string} expiresIn
+   * @param {string} expiresIn a duration such as "30d", or "never"
    * @param {number | string} [order] the time or the sequence number of the event
    */
   add(user, segment, expiresIn, order) {
@@ -106,6 +121,8 @@ export class Headcount {
 
   /**
    * Returns the user's segments, each with its expiry in Unix seconds. Gives up after `within` seconds.
+   * That time covers all attempts, from resolving the name to the last byte of the reply. The result includes every
+   * acknowledged write. For a local lookup, which may be stale, use `request`.
    * @param {string} user
    * @param {{minVersion?: string, within?: number}} options
    * @returns {Promise<Map<string, number>>}
@@ -120,7 +137,9 @@ export class Headcount {
   /** @typedef {{body?: object, repeatable: boolean, minVersion?: string, within?: number}} RequestOptions */
 
   /**
-   * Sends a GET, or a POST if there is a body.
+   * Sends a GET, or a POST if there is a body. Returns the reply and its version.
+   * `repeatable` says whether it may be sent again after an unknown outcome. After a bulk request, check `rejected`. After a
+   * 4xx, some of its records may be applied, although `unknown` is not set.
    * @param {string} path
    * @param {RequestOptions} options
    */
@@ -128,7 +147,7 @@ export class Headcount {
     return this.#call(options.body === undefined ? "GET" : "POST", path.replace(/[^!-~]+|["<>]/g, encodeURI), options);
   }
 
-  /** Closes the idle connections to the client's URLs. The client can still be used. */
+  /** Closes the idle connections to the client's URLs. The client can still be used, and its writers stay open. */
   close() {
     this.nodes.close();
   }
@@ -310,6 +329,17 @@ const APPLIED = ["created", "renewed", "unchanged", "expired", "deleted", "absen
  *
  * It has one request under way at a time, so the records of a membership take effect in the order in which it took them. A
  * record that repeats the last one of its membership within a batch is left out.
+ *
+ * A batch is sent after `interval`, or once it has 10,000 records or about 1 MB. Records with and without an order cannot
+ * share a request, so give an order to all records or to none. Those with an order never wait after an unknown outcome.
+ *
+ * A lost reply, 408, 429, 500 and 502 to 504 are retried, also for removals. The writer tries all URLs before it pauses, for
+ * five seconds at most. A record is given up `retryFor` after its batch was due, even if it has only waited behind others.
+ * But an attempt that has begun runs to its end, and a record may always wait a second for its first attempt.
+ *
+ * While the cluster has no memory or disk for additions, removals overtake them. An addition that would then undo its
+ * removal is given up. The cluster ignores an addition whose user was erased after the writer took it, as it may one that
+ * was taken in the same batch, or within two seconds after the erasure. That is not reported.
  */
 export class Writer {
   #recordsMax;

@@ -1,4 +1,4 @@
-"""A Headcount client that needs only the standard library. docs/CLIENTS.md explains its retries and its Writer.
+"""A Headcount client that needs only the standard library. docs/CLIENTS.md has examples.
 
 The client and the writer come first, and HTTP last. Two rules let them work inside any server:
 
@@ -65,7 +65,23 @@ class HeadcountError(Exception):
 
 
 class Headcount:
-    """Asks the nodes of one cluster. Any number of threads may use it at once, and so may forked processes."""
+    """Asks the nodes of one cluster. Any number of threads may use it at once, and so may forked processes.
+
+    It keeps its connections open, and follows no redirect. When an attempt fails, it turns to the next URL, and waits for
+    Retry-After plus a backoff of up to 5 seconds. `attempts` bounds the attempts over all nodes.
+
+        no connection, 429, or a node's own 503     is retried
+        a timeout, a broken connection, 408, 500,   is retried if the request is repeatable, and else fails with `unknown`
+          502, 504, or any other 503
+        any other 5xx                               fails with `unknown`
+        a certificate that is not trusted           fails once no node is trusted
+        any other error                             fails
+
+    Reads, additions and removals with an order are repeatable. An error has `unknown` set if any attempt may have been applied.
+    After that, the caller must wait before an opposite write without an order: see "Retries" in docs/API.md.
+
+    http_proxy and https_proxy name a proxy, which is not used for loopback or for the names and address ranges in no_proxy.
+    """
 
     def __init__(
         self,
@@ -78,6 +94,8 @@ class Headcount:
         exact_expiries: bool = False,
     ) -> None:
         """`timeout` is in seconds, for each attempt. Keep it above the cluster's write.timeout.
+
+        With postgres.lag_max, keep it above 8. Counting an audience may need 30.
 
         With `exact_expiries`, the nodes do not round the expiries of this client's writes to write.expiry_step.
         """
@@ -95,7 +113,10 @@ class Headcount:
             self._fields += "Headcount-Exact: true\r\n"
 
     def add(self, user: str, segment: str, expires_in: str, order: float | str | None = None) -> str:
-        """Adds or renews a membership, and returns the version of the write. `order` is the event's time or number."""
+        """Adds or renews a membership, and returns the version of the write. `order` is the event's time or number.
+
+        `expires_in` is a duration such as "30d", or "never".
+        """
         return self._write({"ID": user, "segment": segment, "expiresIn": expires_in}, order)
 
     def remove(self, user: str, segment: str, order: float | str | None = None) -> str:
@@ -130,20 +151,28 @@ class Headcount:
         return int(self.request(path, repeatable=True, min_version=min_version)[0]["usersCount"])
 
     def lookup(self, user: str, min_version: str = "", *, within: float = math.inf) -> dict[str, int]:
-        """Returns the user's segments, each with its expiry in Unix seconds. Gives up after `within` seconds."""
+        """Returns the user's segments, each with its expiry in Unix seconds. Gives up after `within` seconds.
+
+        That time covers all attempts, from resolving the name to the last byte of the reply. The result includes every
+        acknowledged write. For a local lookup, which may be stale, use `request`.
+        """
         reply, _ = self._call("POST", "/users/lookup", {"IDs": [user]}, repeatable=True, min_version=min_version, within=within)
         return {segment["title"]: segment["expiredSegment"] for segment in reply["users"][0]["segments"]}
 
     def request(
         self, path: str, body: object = None, *, repeatable: bool, min_version: str = "", within: float = math.inf
     ) -> tuple[Any, str]:
-        """Sends a GET, or a POST if there is a body. Returns the reply and its version."""
+        """Sends a GET, or a POST if there is a body. Returns the reply and its version.
+
+        `repeatable` says whether it may be sent again after an unknown outcome. After a bulk request, check `rejected`. After a
+        4xx, some of its records may be applied, although `unknown` is not set.
+        """
         method = "GET" if body is None else "POST"
         path = quote(path, safe=string.punctuation)
         return self._call(method, path, body, repeatable=repeatable, min_version=min_version, within=within)
 
     def close(self) -> None:
-        """Closes the idle connections. The client can still be used."""
+        """Closes the idle connections. The client can still be used, and its writers stay open."""
         for node in self._nodes:
             node.close()
 
@@ -255,6 +284,19 @@ class Writer:
 
     It has one request under way at a time, so the records of a membership take effect in the order in which it took them.
     A record that repeats the last one of its membership within a batch is left out. A forked process begins without records.
+
+    A batch is sent after `interval`, or once it has 10,000 records or about 1 MB. Records with and without an order cannot
+    share a request, so give an order to all records or to none. Those with an order never wait after an unknown outcome.
+
+    A lost reply, 408, 429, 500 and 502 to 504 are retried, also for removals. The writer tries all URLs before it pauses, for
+    five seconds at most. A record is given up `retry_for` after its batch was due, even if it has only waited behind others.
+    But an attempt that has begun runs to its end, and a record may always wait a second for its first attempt.
+
+    While the cluster has no memory or disk for additions, removals overtake them. An addition that would then undo its
+    removal is given up. The cluster ignores an addition whose user was erased after the writer took it, as it may one that
+    was taken in the same batch, or within two seconds after the erasure. That is not reported.
+
+    At a normal exit, open writers are closed with a timeout of 30 seconds, or of 20 under Gunicorn, uWSGI and uvicorn.
 
     `failed(record, error)` is called once for each record that is rejected, dropped, not applied, or of unknown
     outcome. It may be called from several threads at once. It must return soon, and must not use the writer.

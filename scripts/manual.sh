@@ -4,4 +4,4 @@
 set -euo pipefail
 
 mkdir -p "$1"
-(cd "$(dirname "$0")/.." && tar -cf - --exclude '*_test.*' ./*.md LICENSE cluster.yml docs deploy examples/headcount.{py,mjs} examples/{pyproject.toml,package.json}) | tar -xf - -C "$1"
+(cd "$(dirname "$0")/.." && tar -cf - --exclude '*_test.*' ./*.md LICENSE cluster.yml docs deploy examples/headcount.{py,mjs} examples/{README.md,pyproject.toml,package.json}) | tar -xf - -C "$1"

@@ -24,7 +24,7 @@ import (
 	"headcount/systemtest/internal/postgres"
 )
 
-// dualWriter is the service after step 2 of docs/MIGRATING.md.
+// dualWriter is the service after step 2 of the migration in examples/README.md.
 type dualWriter struct {
 	sync.Mutex // held for each change of a user
 	old        *pgx.Conn
@@ -71,7 +71,7 @@ func (w *dualWriter) write(ctx context.Context, row client.Membership) error {
 	return err
 }
 
-// The commands of docs/MIGRATING.md end with equal members, while the service changes users in every way.
+// The commands of the migration in examples/README.md end with equal members, while the service changes users in every way.
 func TestMigrating(t *testing.T) {
 	harness.ParallelHeavy(t)
 	old, now := postgres.NewDatabase(t), time.Now()
@@ -82,7 +82,8 @@ func TestMigrating(t *testing.T) {
 
 	t.Log("step 1")
 	urls := harness.Bases(harness.StartCluster(t, harness.Settings{PostgresURL: postgres.NewDatabase(t)}).Nodes)
-	page, state := harness.ReadText(t, "..", "docs", "MIGRATING.md"), filepath.Join(t.TempDir(), "state")
+	_, page, _ := strings.Cut(harness.ReadText(t, "..", "examples", "README.md"), "\n## Moving from a table in PostgreSQL\n")
+	state := filepath.Join(t.TempDir(), "state")
 	run := func(command, base string, row client.Membership) harness.Result {
 		line := regexp.MustCompile(`(?m)^ +headcount (` + command + ` .*)`).FindStringSubmatch(page)
 		if line == nil {

@@ -21,7 +21,8 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// A recipe is a server of docs/CLIENTS.md, with changes to its command.
+// A recipe is a server of docs/CLIENTS.md or examples/README.md, with changes to its command. Its code and its command are
+// the first ones after its heading.
 type recipe struct {
 	name, heading, program string
 	replace                []string // pairs of texts
@@ -29,7 +30,7 @@ type recipe struct {
 }
 
 const (
-	wsgi = "Gunicorn and uWSGI"
+	wsgi = "Tagging page views"
 
 	// visitorsMax bounds the load on a server. Each visitor is in one of ownSegments, by which a lookup is checked.
 	visitorsMax = 60_000
@@ -67,7 +68,8 @@ type webServer struct {
 
 func startWebServer(t *testing.T, r recipe, nodes ...string) *webServer {
 	harness.Installed(t, r.program)
-	_, section, _ := strings.Cut(harness.ReadText(t, "../docs/CLIENTS.md"), "\n### "+r.heading+"\n")
+	pages := harness.ReadText(t, "../docs/CLIENTS.md") + harness.ReadText(t, "../examples/README.md")
+	_, section, _ := strings.Cut(pages, "## "+r.heading+"\n")
 	app := regexp.MustCompile("(?s)```(python|js)\n(.*?)```").FindStringSubmatch(section)
 	command := regexp.MustCompile("(?s)```sh\n(" + r.program + " .*?)```").FindStringSubmatch(section)
 	port := fmt.Sprint(harness.FreePorts(t, 1))

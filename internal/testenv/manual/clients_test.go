@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -82,7 +83,7 @@ func dial(t *testing.T, cluster *local.Cluster) *client.Client {
 
 func TestClientsPage(t *testing.T) {
 	cluster, o := startCluster(t, local.Options{})
-	examples := examplesIn(movePorts(read(t, "docs/CLIENTS.md"), o.Port))
+	examples := examplesIn(movePorts(read(t, "docs/CLIENTS.md")+read(t, "examples/README.md"), o.Port))
 	examples = slices.DeleteFunc(examples, func(e example) bool { return e.output == "" }) // package systemtest runs the servers
 	runAll := func(state string) {
 		for _, l := range languages {
@@ -93,7 +94,7 @@ func TestClientsPage(t *testing.T) {
 				}
 				for _, e := range own {
 					if output := l.run(t, e.code); !matches(e.output, output) {
-						t.Errorf("docs/CLIENTS.md:%d printed:\n%s\nbut the page says:\n%s", e.line, output, e.output)
+						t.Errorf("%s\nprinted:\n%s\nbut the page says:\n%s", e.code, output, e.output)
 					}
 				}
 			})
@@ -116,23 +117,26 @@ func TestPageViewsPage(t *testing.T) {
 		testenv.Unavailable(t, pglocal.ErrNoPrograms)
 	}
 	_, o := startCluster(t, local.Options{Postgres: "auto"})
-	terminal := openTerminal(t, o.Port)
-	steps := append([]example{{language: "sh", code: fmt.Sprintf("cd %q; export PATH=$PWD:$PATH\n", o.Dir)}},
-		examplesIn(movePorts(read(t, "docs/PAGE_VIEWS.md"), o.Port))...)
-	for _, step := range steps {
-		var output string
-		var err error
-		switch step.language {
-		case "sh":
-			output, err = terminal.run(step.code)
-		case "go":
-			writeFiles(t, o.Dir, map[string]string{"main.go": step.code})
-			output = runIn(t, repository, "go", "run", filepath.Join(o.Dir, "main.go"))
-		default:
-			output = languages[slices.IndexFunc(languages, func(l language) bool { return l.block == step.language })].run(t, step.code)
-		}
-		if err != nil || !matches(step.output, output) {
-			t.Fatalf("docs/PAGE_VIEWS.md:%d:\n%s\nprinted (error: %v):\n%s\nbut the page says:\n%s", step.line, step.code, err, output, step.output)
+	follow := follower(t, openTerminal(t, o.Port))
+	follow(example{code: fmt.Sprintf("cd %q; export PATH=$PWD:$PATH\n", o.Dir)})
+	const page = "docs/CLIENTS.md"
+	for _, step := range slices.Concat(sectionOf(t, page, "Tagging page views"), sectionOf(t, page, "Rounding expiries")) {
+		if step.language == "sh" && !strings.HasPrefix(step.code, "gunicorn ") { // package systemtest runs the server
+			follow(example{code: movePorts(step.code, o.Port), output: step.output})
 		}
 	}
+
+	program := sectionOf(t, page, "Go")[0]
+	writeFiles(t, o.Dir, map[string]string{"main.go": movePorts(program.code, o.Port)})
+	if output := runIn(t, repository, "go", "run", filepath.Join(o.Dir, "main.go")); !matches(program.output, output) {
+		t.Fatalf("the program in Go printed:\n%s\nbut the page says:\n%s", output, program.output)
+	}
+	follow(example{
+		code: movePorts("curl -s 'http://127.0.0.1:8000/segments/count?format=prometheus&consistency=linearizable'\n", o.Port),
+		output: `…
+headcount_segment_users{segment="cooking"} 100
+headcount_segment_users{segment="news"} 1
+headcount_segment_users{segment="sports"} 1
+`,
+	})
 }
