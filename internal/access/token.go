@@ -3,6 +3,17 @@
 //
 // A token has 128 random bits, so a plain SHA-256 is enough to store it, and the time that it takes to
 // look one up by its hash tells nothing about it.
+//
+// # Prefixes
+//
+// A reply must not tell a token what lies outside its prefix. So a request that names such a segment gets 403 whether or
+// not the segment exists, and lists omit such segments before their limit applies. Findings and the cluster's status show
+// their titles as "…", and show all titles so to a token without the role read, members or operate. A bulk request
+// rejects the records outside the prefix, and gets 403 only if that leaves nothing to apply.
+//
+// A saved audience is visible if its name and all of its titles have the prefix, and then only with the history of its
+// present expression. A name outside the prefix gets 403. If only a title is outside, reading or deleting the audience
+// gets 404, and saving under its name gets 403.
 package access
 
 import (

@@ -20,4 +20,7 @@
 // [Ports.Update] takes other files and modes while the node runs. Both ports tell TLS from plain text
 // by a connection's first byte, so that they can accept both while a cluster and its clients change
 // over. An update ends the connections with other nodes that would not be accepted any more.
+//
+// A client's certificate is checked only when it connects. So when the trusted authorities change, a node that requires
+// such certificates answers the next request on each open connection with 503, and closes the connection.
 package secure

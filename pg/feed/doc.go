@@ -38,4 +38,30 @@
 //
 // A database that is set back hands out numbers again, so an event's id begins with a stamp, which the cluster keeps
 // rising: see [SQLRaise]. A cursor is valid while its number has its stamp, and none of its segments has a hole after it.
+//
+// A hole is a purged erasure, or a watch that has begun again. A cursor records the holes from before its reader began,
+// which are no loss to it. An event's id does not, so as a cursor it fails at every later hole. A gap in the copy ends all
+// cursors, and so does a restore of the cluster that brings other watches or an earlier time. A reader that goes backward
+// is promised no completeness, and never gets [ErrGone].
+//
+// # Watches
+//
+// A watch applies to writes as they are flushed. So if the copy is behind, a watch that begins also gives events for
+// earlier writes, and one that ends gives none for the writes that were not copied yet. The events of an ended watch stay.
+// If it begins again, readers that start afterwards get none of them, but the numbers for each day still count them, as
+// they count users who were erased later.
+//
+// # Limits
+//
+//   - A segment that nobody watches costs nothing, and readers hold up neither flushes nor writes.
+//   - One flush at a time stores events, so more shards or connections do not raise their rate.
+//   - One statement writes all events of a log entry, so statement_timeout must allow a few seconds.
+//   - While a large segment is being emptied or replaced, its later events wait. An erasure does not wait, and the
+//     user's events that are still waiting are left out.
+//   - Timers go by the rows of users. If a row is in quarantine, or was changed by somebody else, its "left" may come at
+//     the wrong time.
+//   - If a write arrives seconds after its own expiry, and a watch begins or the segment is replaced before its bucket
+//     ends, the user is taken for a member until then.
+//   - While the cluster's time is in doubt, expiries and the start of watches wait, and events carry the last certain
+//     time. Even a write that has expired since then gives "entered", and later "left".
 package feed

@@ -53,6 +53,9 @@ SELECT true`
 )
 
 // tidy deletes what is old. It works in rounds, so that a reader has time to get away from the oldest events.
+//
+// An erased ID must stay for readers as long as it may, so it is purged only in the last hour of cluster.purge_within, or in the
+// second half if that is shorter. No hash of it remains.
 func (mt *maintainer) tidy(ctx context.Context) error {
 	c := mt.Cluster.Facts()
 	margin := min(c.PurgeWithin/2, 3600)

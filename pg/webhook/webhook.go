@@ -4,6 +4,10 @@
 // A webhook is a reader of the feed like any other, whose cursor is stored in PostgreSQL. There is no queue: the leader
 // of shard 0 reads a page, posts it, and moves the cursor by compare-and-set. So a receiver holds up nothing but itself,
 // and a deposed leader can repeat a batch, but never skip one. subscribe.go says where a webhook begins.
+//
+// Only the leader's cluster.yml counts. If a node whose file lacks a webhook leads for a time, that webhook is removed, and
+// begins with a reset when it returns. A sender's pause and batch size are only in memory, so they start afresh with another
+// leader, or when any key of the webhook changes. The position stays in both cases.
 package webhook
 
 import (

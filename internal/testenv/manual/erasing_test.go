@@ -36,7 +36,7 @@ func follower(t *testing.T, terminal *terminal) func(...example) {
 
 func TestErasingAndBringingBackASegment(t *testing.T) {
 	testenv.Slow(t)
-	needPrograms(t, "bash", "psql", "pg_dump", "pg_restore", "sha256sum")
+	needPrograms(t, "bash", "curl", "psql", "pg_dump", "pg_restore", "sha256sum")
 	database, err := pglocal.Start(t.Context(), pglocal.Options{Dir: t.TempDir()})
 	if err != nil {
 		testenv.Unavailable(t, err)
@@ -49,18 +49,24 @@ func TestErasingAndBringingBackASegment(t *testing.T) {
 	server.Path, server.RawQuery = "", ""
 	_, o := startCluster(t, local.Options{Postgres: database.URL(), Settings: local.Settings{"http": {"member_lists: true"}}})
 	follow := follower(t, openTerminal(t, o.Port))
-	follow(example{output: "…\n", code: fmt.Sprintf(`cd %q; export PATH=$PWD:$PATH HEADCOUNT_POSTGRES_URL=%q; server=%q
-printf 'email\nann@example.com\nBob@Example.com\n' >leavers.csv
-printf '%%s\n' id,segment,expiry {ann,bob}@example.com,buyers,never ann@example.com,optout,never cy,optout,never di,optout,$(($(date +%%s) + 86400)) |
+	follow(example{output: "…\n", code: fmt.Sprintf(`cd %q; export PATH=$PWD:$PATH HEADCOUNT_POSTGRES_URL=%q; server=%q; node=$HEADCOUNT_URL
+printf '%%s\n' id,segment,expiry {ann,bob}@example.com,buyers,never dan@example.com,sports,never cy,optout,never di,optout,$(($(date +%%s) + 86400)) |
 	headcount import --wait-for-copy -
 headcount put ann@example.com golf --expires-at 2025-01-01T00:00:00Z
-headcount saved put reachable 'buyers AND NOT optout'
 `, o.Dir, database.URL(), server)})
+	follow(sectionOf(t, "docs/ERASING.md", "Opt-outs")...)
 	recovery := sectionOf(t, "docs/RECOVERY.md", "One segment")
 	follow(recovery[0]) // the dump has Ann
 
 	follow(sectionOf(t, "docs/ERASING.md", "Access requests")...)
-	follow(sectionOf(t, "docs/ERASING.md", "From a request to its receipt")...)
+	follow(sectionOf(t, "docs/ERASING.md", "Erasing a person")...)
+	// The page warns that an erased user who had opted out is no member of optout, and names the reads that still tell.
+	follow(example{
+		code: `headcount get ann@example.com optout; curl -s $node/users/ann@example.com` + "\n" +
+			`curl -s $node/users/lookup/audiences -d '{"ID":"ann@example.com"}'` + "\n",
+		output: "absent\n" + `{"ID":"ann@example.com","suppressedUntil":253402300799,"segments":[]}` + "\n" +
+			`{"ID":"ann@example.com","audiences":[]}` + "\n",
+	})
 	follow(example{output: "1\n", code: `grep -c $(printf '%s\n' {ann,bob}@example.com | sha256sum | cut -c1-64) receipt.json` + "\n"})
 
 	const rows = `psql -At "$HEADCOUNT_POSTGRES_URL" -c "SELECT id, segment, expired_segment FROM users WHERE id <> 'ed' ORDER BY id"`
