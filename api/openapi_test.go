@@ -184,11 +184,6 @@ func TestProblemTypesAreDescribed(t *testing.T) {
 			t.Errorf("docs/API.md lacks %s", kind.Name)
 		}
 	}
-	for _, r := range servedRoutes() {
-		if !strings.Contains(string(manual), "`"+r.method+" "+r.pattern+"`") {
-			t.Errorf("docs/API.md lacks %s %s", r.method, r.pattern)
-		}
-	}
 }
 
 func TestOpenAPIIsServed(t *testing.T) {

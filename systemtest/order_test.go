@@ -139,7 +139,7 @@ func TestSyslogNgOfTheManual(t *testing.T) {
 			events = append(events, fmt.Sprintf(`{"ID":"u%d","segment":"cart","remove":true,"eventTime":%d}`, user/2, len(events)))
 		}
 	}
-	config := regexp.MustCompile("(?s)@version.*?\n```").FindString(harness.ReadText(t, "..", "docs", "ORDER.md"))
+	config := regexp.MustCompile("(?s)@version.*?\n```").FindString(harness.ReadText(t, "..", "docs", "API.md"))
 	config = strings.NewReplacer("```", "", "/var/log/segments.ndjson", harness.WriteInput(t, "events", strings.Join(events, "\n")+"\n"),
 		"http://n1:8000", c.Nodes[0].Base, "http://n2:8000", c.Nodes[1].Base, "http://n3:8000", c.Nodes[2].Base).Replace(config)
 	dir, leader := t.TempDir(), c.LeaderOf(0)
