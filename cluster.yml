@@ -32,7 +32,8 @@
 # ("headcount dev" starts all three at once, with a file that it generates.)
 #
 # Write durations as 500ms, 5s, 1h30m or 14d, and sizes in bytes or as 64KiB, 8MiB or 1GiB.
-# Any value may be in quotes, and a word such as info or require may be in any case.
+# Any value may be in quotes, and a word such as info or require may be in any case. 6m means
+# six minutes. ~ and $ are not expanded in paths.
 #
 # "headcount serve --check" reports unknown keys and invalid values with their line number.
 # Some changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
@@ -62,11 +63,13 @@ cluster:
   # The length of each segment's history of counts, in ticks (see "tick"). Each takes 8 bytes
   # of memory per segment and shard, or 24 and more if segments are often created and removed.
   # 400 to 10000. A lower value that would drop points is taken only from "headcount set --yes".
+  # 400 points cover over a year at @daily, and 200 minutes at "@every 30s".
   history_points: 400
 
   # The number of nodes that hold each shard and vote on its writes. 3 tolerates one
   # failure, and 5 tolerates two. Additional nodes add only capacity. 0 means 3 for a new
-  # cluster, and leaves an existing cluster unchanged.
+  # cluster, and leaves an existing cluster unchanged. Lowering it raises the finding
+  # replicas-lowered, until you undo the change or dismiss the finding.
   replicas: 0
 
   # The upper limit for replicas. 1 to 15.
@@ -84,10 +87,11 @@ cluster:
 
   # When a shard splits in two. With auto, shards split only for a gain: to spread the data
   # when there are more nodes than replicas, or to relieve a saturated shard when its nodes
-  # have idle processors. You can instead give a size (1GiB), a rate of writes (200000/s),
-  # both separated by a comma, or off. The size is computed as 13 bytes per membership, and
-  # the rate is measured over ten seconds. A cluster has at most 64 shards, and they never
-  # merge. If you leave this key out, an existing cluster with the value 128MiB keeps it.
+  # have idle processors, two for each shard. No split is made that would fill a node's memory.
+  # You can instead give a size (1GiB), a rate of writes (200000/s), both separated by a comma,
+  # or off. The size is computed as 13 bytes per membership, and the rate is measured over ten
+  # seconds. A cluster has at most 64 shards, and they never merge. If you leave this key out,
+  # an existing cluster with the value 128MiB keeps it.
   split_at: auto
 
   # The maximum rate at which a node sends snapshots to replicas that are moving or have
@@ -207,6 +211,11 @@ write:
   # the node has many shards (docs/OPERATIONS.md, "Memory limit"). Beyond that, new and renewed
   # memberships are refused with 503. 0 uses the memory limit of the node's container or
   # service, if there is one. A value above that hard limit is lowered to the limit.
+  #
+  # The detected limit is the lowest memory.max or memory.high of the node's control group and
+  # those above it, and the node notices a change while it runs. A value here overrides
+  # memory.high. With version 2 of control groups, a container cannot see the groups above it.
+  # Give all nodes the same limit: one that has just started cannot know that of one that is down.
   memory_bytes_max: 0
 
   # default_lifetime is how long a membership lasts if it is written without an expiry, unless
@@ -247,7 +256,8 @@ tick:
   # @hourly, @daily, @weekly or @monthly, or an interval such as "@every 30s", which ticks
   # at every multiple of 30s since 1970. Quote the value, because * and @ are special
   # characters in YAML. A new schedule begins when it is set. One that would push old points
-  # out of the history is taken only from "headcount set --yes".
+  # out of the history is taken only from "headcount set --yes"; points of the last hour do not
+  # count as old. A change of this key or the next waits while the finding time-in-doubt shows.
   schedule: "0 0 * * *"
 
   # The time zone of the schedule, as an IANA name such as Europe/Berlin. When the clocks go
@@ -282,8 +292,9 @@ postgres:
   connections_max: 100
 
   # The maximum size of the outbox, which holds the writes that PostgreSQL does not have
-  # yet, at about 30 bytes each. When an outage has filled it, writes are refused with 503
-  # and Retry-After.
+  # yet. Each takes 8 bytes plus its ID and its title, so 4GiB hold 79 million writes with a UUID
+  # and a title of ten letters. When an outage has filled it, writes are refused with 503 and
+  # Retry-After.
   #
   # This limit and window_bytes_max apply to each of the initial cluster.shards. A split
   # divides both limits between its two halves, and gives the parent extra room for what it
@@ -376,6 +387,8 @@ raft:
   # values.
   log_store: wal
 
+# A node logs to standard error. A healthy start logs no warning, so a line with WARN or ERROR is
+# worth reading. The wording may change: base alerts on the findings of "headcount status".
 log:
   level: info   # debug, info, warn or error
   format: text  # text or json

@@ -1,5 +1,20 @@
 # Optional: cert-manager issues and renews the certificates of the nodes of kubernetes.yaml, with the authority in the
 # secret headcount-ca. docs/KUBERNETES.md has the steps.
+#
+# Add the clients' further names to each dnsNames. Then run this, in place of the loop with "headcount cert node" or later:
+#
+#   kubectl create secret tls headcount-ca --cert=certs/ca.crt --key=certs/ca.key
+#   kubectl apply -f deploy/kubernetes-certificates.yaml
+#   kubectl wait --for=condition=Ready certificate headcount-0 headcount-1 headcount-2
+#
+# Add a Certificate for each node that you add, and delete that of a node that you remove.
+#
+# The nodes reload a renewed certificate without a restart. If you set renewBefore, keep it above an eighth of duration.
+# The finding certificate-expiring then means that a renewal has failed, and "kubectl describe certificate" says why.
+#
+# cert-manager does not renew the authority, which is valid for ten years. Replace it as on any cluster, by way of the secret
+# headcount-trust. To sign with the new key, replace the secret headcount-ca and run
+# "cmctl renew headcount-0 headcount-1 headcount-2": cert-manager does not reissue certificates when their authority changes.
 
 apiVersion: cert-manager.io/v1
 kind: Issuer

@@ -1,5 +1,16 @@
 # A pod with the volume of headcount-0 and no node, in which to run headcount restore or headcount recover while
 # the cluster is stopped. docs/KUBERNETES.md has the steps. Name the image of kubernetes.yaml below.
+#
+# If the surviving volume is another pod's, put its claim below, and that pod's name after --node. If it holds only some of
+# the shards, mount the claims of other survivors too, and give recover --with DIR for each. Delete this pod before you delete
+# those claims. Volumes of different zones cannot be mounted together: copy them into one zone with your storage's tools.
+#
+# If no pod has the memory for all shards, restore onto all nodes. Claim an empty volume for each node of the ConfigMap. For one
+# node after another, put its claim below, start this pod, run restore with --spread and that node's name, and delete the pod.
+# A volume is usually created in the zone of its first pod, so give this pod a nodeSelector for where the node is to run.
+#
+# To recover such a cluster, give recover --to s3://BUCKET/KEY in place of --yes. Check that backup with "headcount backup
+# verify" before you delete the survivors' volumes. Then restore it with --spread.
 
 apiVersion: v1
 kind: Pod

@@ -4,6 +4,7 @@
 #   kubectl apply -f deploy/kubernetes.yaml
 #
 # Clients ask https://headcount:8000. That page also says how to add nodes, and how to restore.
+# Prometheus asks each pod by its name. Scheduled backups to a directory need a further volume.
 
 apiVersion: v1
 kind: ConfigMap
@@ -113,6 +114,7 @@ spec:
           ports:
             - {name: http, containerPort: 8000}
           # The probes and the hook use plain HTTP, which these paths answer in every mode of http.tls.
+          # Leave them so: an HTTPS probe fails while http.tls is off, and changing a probe replaces every pod.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
@@ -140,6 +142,7 @@ spec:
       volumes:
         - name: config
           # The nodes' certificates are optional, so that no pod waits for that of another.
+          # The entry of a removed node may stay, because changing this list replaces every pod.
           projected:
             defaultMode: 0440
             sources:

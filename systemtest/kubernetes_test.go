@@ -95,7 +95,7 @@ func TestRestoreAndRecoverAsOnKubernetes(t *testing.T) {
 	p, backup := kubelet.NewPods(t), filepath.Join(t.TempDir(), "monday.backup")
 	p.File += fmt.Sprintf("postgres: {url: %q}\n", postgres.NewDatabase(t))
 	p.Project()
-	first, manual := p.Nodes[0], harness.ReadText(t, "../docs/KUBERNETES.md")
+	first, manual := p.Nodes[0], harness.ReadText(t, "../docs/OPERATIONS.md")
 	offline := func(pattern, says string, replace ...string) {
 		t.Helper()
 		line := regexp.MustCompile(`kubectl exec (?:-i )?headcount-offline -- \\\s+headcount (` + pattern + `)\n`).FindStringSubmatch(manual)

@@ -26,9 +26,11 @@ func TestProduction(t *testing.T) {
 	}
 	t.Parallel()
 	needPrograms(t, "bash", "curl", "psql", "prometheus", "setpriv")
-	page := read(t, "docs/PRODUCTION.md")
-	if steps := len(regexp.MustCompile(`(?m)^## \d`).FindAllString(page, -1)); steps != 6 {
-		t.Errorf("the page promises six steps, and has %d", steps)
+	above, page, _ := strings.Cut(read(t, "docs/OPERATIONS.md"), "\n## A production cluster\n")
+	page, _, _ = strings.Cut(page, "\n## ")
+	page = strings.Repeat("\n", strings.Count(above, "\n")+2) + page // so that the examples keep their line numbers
+	if steps := len(regexp.MustCompile(`(?m)^### \d`).FindAllString(page, -1)); steps != 6 {
+		t.Fatalf("the page promises six steps, and has %d", steps)
 	}
 	port := takePorts(t)
 	terminal, dir, user := openAsUser(t, port)
@@ -62,7 +64,7 @@ has 'headcount_backup_timestamp_seconds > 0'
 curl -s %[2]s/api/v1/rules | grep -o HeadcountFinding
 `, strings.Replace(step.code, "15s", "1s", 1), loopback(port+30))})
 		default:
-			t.Fatalf("docs/PRODUCTION.md:%d does not say where it runs", step.line)
+			t.Fatalf("docs/OPERATIONS.md:%d does not say where it runs", step.line)
 		}
 	}
 	terminal.expect(t, example{output: "created\n401\n", code: `
@@ -76,7 +78,7 @@ find ../127.* -name ca.key
 func (s *terminal) expect(t *testing.T, step example) {
 	t.Helper()
 	if output, err := s.run(step.code); err != nil || !matches(step.output, output) {
-		t.Fatalf("docs/PRODUCTION.md:%d:\n%s\nprinted (error: %v):\n%s\nbut the page says:\n%s", step.line, step.code, err, output, step.output)
+		t.Fatalf("docs/OPERATIONS.md:%d:\n%s\nprinted (error: %v):\n%s\nbut the page says:\n%s", step.line, step.code, err, output, step.output)
 	}
 }
 

@@ -19,7 +19,7 @@ var secretCommands = regexp.MustCompile("(?s)```sh\\s+(headcount cert ca\n.*?)``
 // createSecrets runs that block with a kubectl that only notes its arguments.
 func (p *Pods) createSecrets() {
 	p.t.Helper()
-	block := secretCommands.FindStringSubmatch(harness.ReadText(p.t, "../docs/KUBERNETES.md"))
+	block := secretCommands.FindStringSubmatch(harness.ReadText(p.t, "../docs/OPERATIONS.md"))
 	if block == nil {
 		p.t.Fatal("the manual does not say how to create the secrets")
 	}
