@@ -20,7 +20,7 @@
 #   backup:
 #     to: /mnt/backups/headcount    # where scheduled backups are written
 #
-# "headcount init" writes such a file, with the certificates and tokens: see docs/PRODUCTION.md.
+# "headcount init" writes such a file, with the certificates and tokens: see docs/OPERATIONS.md#a-production-cluster.
 #
 # You can ignore the rest of this file at first. It is the reference.
 
@@ -36,7 +36,7 @@
 # six minutes. ~ and $ are not expanded in paths.
 #
 # "headcount serve --check" reports unknown keys and invalid values with their line number.
-# Some changes take effect while the nodes run; see "Settings" in docs/OPERATIONS.md. For all
+# Some changes take effect while the nodes run; see docs/OPERATIONS.md#settings. For all
 # others, restart the nodes one at a time.
 
 cluster:
@@ -148,8 +148,8 @@ http:
 
   # The maximum number of client connections, in total and from one IP address. Further
   # connections are refused. Behind a load balancer, all clients have the same address. A
-  # node admits fewer if it lacks files or memory (docs/OPERATIONS.md, "Open files and
-  # connections").
+  # node admits fewer if it lacks files or memory: see
+  # docs/OPERATIONS.md#open-files-and-connections.
   connections_max: 20000
   connections_per_ip_max: 20000
 
@@ -199,7 +199,7 @@ security:
 
 write:
   # A write that takes longer than this is answered with 503 (not applied) or 504 (outcome
-  # unknown). docs/ORDER.md says when to repeat it.
+  # unknown). docs/API.md#retries says when to repeat it.
   timeout: 5s
 
   # The maximum size of the writes that wait on a node to be sent to one shard's leader.
@@ -208,7 +208,7 @@ write:
   queue_bytes_max: 8MiB
 
   # The memory available to a node. Memberships may take half of it, or less if it is small or
-  # the node has many shards (docs/OPERATIONS.md, "Memory limit"). Beyond that, new and renewed
+  # the node has many shards (docs/OPERATIONS.md#memory-limit). Beyond that, new and renewed
   # memberships are refused with 503. 0 uses the memory limit of the node's container or
   # service, if there is one. A value above that hard limit is lowered to the limit.
   #
@@ -226,7 +226,7 @@ write:
   default_lifetime: 14d
   lifetime_max: 400d
 
-  # Rounds expiries up to a step, such as 1h or 1d (docs/PAGE_VIEWS.md). A membership then
+  # Rounds expiries up to a step, such as 1h or 1d (docs/CLIENTS.md#rounding-expiries). A membership then
   # lasts up to one step longer, and a write that repeats it within the step does not reach
   # PostgreSQL. Each user's steps begin at a different time. An expiry stays exact if it is
   # less than a step ahead, or if the step would take it beyond lifetime_max. Whole seconds;
@@ -237,7 +237,7 @@ write:
   # With all, it rounds expiredSegment too, except from headcount put, import and saved sync.
   expiry_step_applies_to: lifetimes
 
-  # Only for requests with order_by (docs/ORDER.md): how long a record's order value is
+  # Only for requests with order_by (docs/API.md#giving-the-order): how long a record's order value is
   # remembered, so that an older record that arrives late is ignored. Keep it above the longest
   # time by which one record can overtake another. Each value takes up to 32 bytes on every
   # replica. Whole seconds, up to 7d.
@@ -283,12 +283,12 @@ postgres:
 
   # How many connections a node uses while PostgreSQL is catching up, or a large segment is
   # being emptied or replaced. They are divided among the shards that it leads, each of which
-  # has at least one. See "Tuning" in docs/POSTGRES_SETUP.md. 1 to 64.
+  # has at least one. See docs/POSTGRES.md#tuning. 1 to 64.
   connections: 4
 
   # The maximum number of connections that a node opens to PostgreSQL, for the copy, member
-  # lists and the feed together. It opens them only when needed: see "Number of connections"
-  # in docs/POSTGRES_SETUP.md. 10 to 1000.
+  # lists and the feed together. It opens them only when needed: see
+  # docs/POSTGRES.md#number-of-connections. 10 to 1000.
   connections_max: 100
 
   # The maximum size of the outbox, which holds the writes that PostgreSQL does not have
@@ -320,7 +320,7 @@ postgres:
 
   # Rows are deleted from PostgreSQL when their membership has been expired for this long,
   # for example 30d. 0s keeps them forever, so the table grows with every new visitor: see
-  # "Sizing" in docs/OPERATIONS.md.
+  # docs/OPERATIONS.md#sizing.
   retention: 0s
 
   # How often the cluster compares every row of the copy with its own memory, in the
@@ -333,7 +333,7 @@ changes:
   # behind must list the members anew. From 10s to 400d.
   keep: 7d
 
-  # Up to 16 receivers that the events are posted to: see docs/WEBHOOKS.md. An entry is:
+  # Up to 16 receivers that the events are posted to: see docs/CHANGES.md#webhooks. An entry is:
   #   - name: crm                  # its position in the feed is stored under this name
   #     url: https://crm.example.com/headcount
   #     secret: whsec_...          # or secret_file, the path of a file that holds it
@@ -348,7 +348,7 @@ backup:
   # are none. A backup is due at each multiple of "every" in UTC, and is written by the
   # first node, in order of ID, that is ready. "keep" is the number of backups to retain.
   # "to" may also be s3://BUCKET/PREFIX/. Credentials and the endpoint then come from the
-  # node's environment, as for AWS's tools: see docs/S3.md.
+  # node's environment, as for AWS's tools: see docs/RECOVERY.md#s3.
   to: ""
   every: 6h
   keep: 28
@@ -377,7 +377,7 @@ raft:
   trailing_bytes: 16MiB
 
   # If a write to the log takes longer than this, the process exits. Other nodes take
-  # over as leaders long before that: see "A slow node" in docs/FAULTS.md.
+  # over as leaders long before that: see docs/GUARANTEES.md#when-something-fails.
   disk_stall_max: 20s
 
   # How the Raft log is stored:

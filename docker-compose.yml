@@ -48,7 +48,7 @@ x-node: &node
 services:
   postgres:
     image: postgres:17
-    command: [postgres, -c, wal_init_zero=off, -c, max_wal_size=4GB]  # less on a small disk; why: docs/POSTGRES_SETUP.md
+    command: [postgres, -c, wal_init_zero=off, -c, max_wal_size=4GB]  # less on a small disk; why: docs/POSTGRES.md#tuning
     restart: unless-stopped
     environment:
       POSTGRES_USER: headcount

@@ -22,7 +22,7 @@ import (
 //     overload refuses only a first chunk.
 //
 // So however many requests arrive, only as many run as keep the queue full. No semaphore of this file is held while the node waits
-// for a client. docs/FAULTS.md lists all bounded resources.
+// for a client. docs/design/FAULTS.md lists all bounded resources.
 
 // smallBodyBytes is enough for a page view with its segments, which must not wait behind an import.
 const smallBodyBytes = 8 << 10

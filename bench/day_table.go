@@ -25,7 +25,7 @@ const (
 	// statisticsDelay is longer than the ten seconds for which an idle backend may keep its counts to itself.
 	statisticsDelay = 11 * time.Second
 
-	// The advice of docs/POSTGRES_SETUP.md#tuning that depends on the table. Package pglocal sets the rest.
+	// The advice of docs/POSTGRES.md#tuning that depends on the table. Package pglocal sets the rest.
 	keyBytesPerRow = 50
 	postgresWALMB  = `SELECT greatest(8192, 2 * pg_total_relation_size('users') / 1048576)`
 

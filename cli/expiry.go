@@ -61,5 +61,5 @@ func expiring(all []certificate, now time.Time) (f finding.Finding, found bool) 
 	}
 	name := strconv.Quote(cmp.Or(c.Subject.CommonName, c.Subject.String()))
 	return finding.New(finding.CertificateOld, "the authority %s of %s %s", name, c.use, ends).
-		Advise("replace the authority, and the certificates that it has signed: see docs/SECURITY.md"), true
+		Advise("replace the authority, and the certificates that it has signed: see docs/SECURITY.md#replacing-the-certificate-authority"), true
 }

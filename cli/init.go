@@ -20,7 +20,7 @@ import (
 const initHelp = `It creates DIR, which must not exist, with cluster.yml, a certificate authority, tokens for you and for
 Prometheus, and a directory for each node to copy to /etc/headcount on its host. Each NODE is ID=HOST:PORT. The port is
 that of the clients; the nodes use the two that are 10 and 20 above it. The database is taken from
-$` + config.PostgresURLEnv + `. With --add, it adds nodes to a DIR that it has created. See docs/PRODUCTION.md.`
+$` + config.PostgresURLEnv + `. With --add, it adds nodes to a DIR that it has created. See docs/OPERATIONS.md#a-production-cluster.`
 
 const initSettings = `# Keep this file the same on every host. It has the keys that most clusters set, and you can
 # ignore all others at first. /usr/share/doc/headcount/cluster.yml explains every key.

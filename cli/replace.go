@@ -117,7 +117,7 @@ func checkUnused(ctx context.Context, headcount *client.Client, title string) er
 		return fmt.Errorf("checking that %q has no members: %w", title, err)
 	}
 	if members > 0 {
-		return fmt.Errorf("%q has %s, who would be lost: choose another title, or merge the segments as docs/SEGMENTS.md shows",
+		return fmt.Errorf("%q has %s, who would be lost: choose another title, or merge the segments as docs/AUDIENCES.md#merging shows",
 			title, display.Counted(int64(members), "member"))
 	}
 	return nil

@@ -117,7 +117,9 @@ const dismissHelp = `The finding is hidden on all nodes. Dismissing one of these
   resync-needed       The cluster serves writes, lookups and lists with the data that it has,
                       unless postgres-taken says that it refuses them.
   postgres-differs    The cluster compares itself with PostgreSQL again.
-  webhooks-held       The webhooks are sent again.`
+  segment-incomplete  The segments are listed and exported as they are.
+  webhooks-held       The webhooks are sent again.
+  replicas-lowered    The cluster accepts the lower number of replicas as intended.`
 
 func dismissCommand() (c *cobra.Command) {
 	var id string

@@ -14,7 +14,7 @@ import (
 	"unicode/utf8"
 )
 
-// Upload is a group of writes that all count as made at the moment when the upload began: see docs/UPLOADS.md. It is safe for
+// Upload is a group of writes that all count as made at the moment when the upload began: see docs/API.md#uploads. It is safe for
 // concurrent use. Once the upload has ended, its methods, except End, return errors that have a [*Problem] with status 404.
 type Upload struct {
 	client *Client

@@ -1,5 +1,5 @@
 # Optional: cert-manager issues and renews the certificates of the nodes of kubernetes.yaml, with the authority in the
-# secret headcount-ca. docs/KUBERNETES.md has the steps.
+# secret headcount-ca.
 #
 # Add the clients' further names to each dnsNames. Then run this, in place of the loop with "headcount cert node" or later:
 #

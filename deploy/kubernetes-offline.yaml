@@ -1,5 +1,6 @@
 # A pod with the volume of headcount-0 and no node, in which to run headcount restore or headcount recover while
-# the cluster is stopped. docs/KUBERNETES.md has the steps. Name the image of kubernetes.yaml below.
+# the cluster is stopped. Name the image of kubernetes.yaml below.
+# docs/OPERATIONS.md#restoring-or-recovering-the-pods has the steps.
 #
 # If the surviving volume is another pod's, put its claim below, and that pod's name after --node. If it holds only some of
 # the shards, mount the claims of other survivors too, and give recover --with DIR for each. Delete this pod before you delete

@@ -1,5 +1,5 @@
 # Three nodes that require TLS and tokens. Build the Dockerfile, push the image where the cluster finds it, and name it
-# below. Create the secrets as "Installing" in docs/KUBERNETES.md says, and then:
+# below. Create the secrets as docs/OPERATIONS.md#kubernetes says, and then:
 #
 #   kubectl apply -f deploy/kubernetes.yaml
 #

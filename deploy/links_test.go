@@ -104,25 +104,37 @@ func brokenLinks(t *testing.T, tree fs.FS) (broken []string) {
 // markdownPages returns the text of each Markdown file by its path, without code blocks.
 func markdownPages(t *testing.T, tree fs.FS) map[string]string {
 	t.Helper()
-	generated := []string{".git", "data", "dist", "bench/results", "api/console/node_modules", "scripts/openapi/node_modules"}
-	pages := map[string]string{}
+	pages := textsOf(t, tree, func(name string) bool { return path.Ext(name) == ".md" })
+	for name, text := range pages {
+		pages[name] = codeBlock.ReplaceAllString(text, "")
+	}
+	return pages
+}
+
+// textsOf returns the text of each chosen file by its path. It leaves out what is built or downloaded.
+func textsOf(t *testing.T, tree fs.FS, isChosen func(name string) bool) map[string]string {
+	t.Helper()
+	generated := []string{".git", "data", "dist", "headcount", "bench/results"}
+	texts := map[string]string{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case entry.IsDir() && slices.Contains(generated, name):
+		}
+		isGenerated := slices.Contains(generated, name) || entry.Name() == "node_modules"
+		if isGenerated && entry.IsDir() {
 			return fs.SkipDir
-		case path.Ext(name) != ".md":
+		}
+		if isGenerated || !entry.Type().IsRegular() || !isChosen(name) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, name)
-		pages[name] = codeBlock.ReplaceAllString(string(text), "")
+		texts[name] = string(text)
 		return err
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return pages
+	return texts
 }
 
 // anchors returns the fragments that lead into a page: its explicit anchors, and its headings as GitHub names them.

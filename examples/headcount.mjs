@@ -41,7 +41,7 @@ export class HeadcountError extends Error {
  *     any other error                             fails
  *
  * Reads, additions and removals with an order are repeatable. An error has `unknown` set if any attempt may have been applied.
- * After that, the caller must wait before an opposite write without an order: see "Retries" in docs/API.md.
+ * After that, the caller must wait before an opposite write without an order: see docs/API.md#retries.
  */
 export class Headcount {
   /**

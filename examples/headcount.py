@@ -78,7 +78,7 @@ class Headcount:
         any other error                             fails
 
     Reads, additions and removals with an order are repeatable. An error has `unknown` set if any attempt may have been applied.
-    After that, the caller must wait before an opposite write without an order: see "Retries" in docs/API.md.
+    After that, the caller must wait before an opposite write without an order: see docs/API.md#retries.
 
     http_proxy and https_proxy name a proxy, which is not used for loopback or for the names and address ranges in no_proxy.
     """

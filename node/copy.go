@@ -73,7 +73,7 @@ func (n *Node) shareConnections(ctx context.Context) {
 		}
 		if worst > previous {
 			n.logger.Warn(`PostgreSQL or its pooler is short of connections, so this node closes those that it can spare: `+
-				`see "Number of connections" in docs/POSTGRES_SETUP.md`, "readersRefused", worst >= pgurl.Starved)
+				"see docs/POSTGRES.md#number-of-connections", "readersRefused", worst >= pgurl.Starved)
 		}
 		previous = worst
 		budget.Apply(ctx, worst)

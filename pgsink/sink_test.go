@@ -98,7 +98,7 @@ func requireMetrics(t *testing.T, s *Sink, lines ...string) {
 	}
 }
 
-// TestRoleThatMayNotMigrate needs no more than docs/POSTGRES_SETUP.md says.
+// TestRoleThatMayNotMigrate needs no more than docs/POSTGRES.md says.
 func TestRoleThatMayNotMigrate(t *testing.T) {
 	t.Parallel()
 	url := pgtest.NewDatabase(t)

@@ -39,7 +39,7 @@
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*
 //	operations     recovery, security, findings*, metrics, prometheus, kubernetes, s3
 //	releases       upgrade*, rollout; fixture* and releases (what each release has stored, in testdata/releases)
-//	all at once    matrix* (each fault at each step), chaos* (random faults): see docs/TESTING.md
+//	all at once    matrix* (each fault at each step), chaos* (random faults): see CONTRIBUTING.md
 //	privacy        defaults* (no answer has somebody who has opted out or was erased)
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)
 //

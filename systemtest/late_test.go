@@ -17,7 +17,7 @@ import (
 	"headcount/tools/source"
 )
 
-// lateMax is the bound that docs/ORDER.md states for the default write.timeout.
+// lateMax is the bound that docs/API.md#late-writes states for the default write.timeout.
 const lateMax = 25 * time.Second
 
 // doubtful is writes that their clients have given up, and then reversed at another node.

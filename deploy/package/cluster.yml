@@ -1,5 +1,5 @@
 # One node on loopback, for trying Headcount. On any other address, a node needs TLS and tokens.
-# /usr/share/doc/headcount has every key (cluster.yml), and the steps to a secured cluster (docs/PRODUCTION.md).
+# /usr/share/doc/headcount has every key (cluster.yml), and the steps to a secured cluster (docs/OPERATIONS.md#a-production-cluster).
 
 nodes:
   - id: n1

@@ -12,7 +12,7 @@ var criticalKinds = []Kind{
 	{
 		Code:    NodeDown,
 		After:   3 * time.Second,
-		Meaning: `A node does not answer. If it is gone for good, see "Removing a node" in docs/OPERATIONS.md.`,
+		Meaning: "A node does not answer. If it is gone for good, see docs/OPERATIONS.md#removing-a-node.",
 		Advice:  "start the node, or read its log",
 	},
 	{
@@ -33,13 +33,13 @@ var criticalKinds = []Kind{
 		Event: true,
 		Meaning: "A replica has acknowledged writes that its leader lacks, or a node has voted after it started from an older copy " +
 			"of its disk.",
-		Advice: `keep that node's data directory, and see "Acknowledged writes are lost" in docs/RECOVERY.md`,
+		Advice: "keep that node's data directory, and see docs/RECOVERY.md#acknowledged-writes-are-lost",
 	},
 	{
 		Code:  MemoryFull,
 		Lasts: true,
 		Meaning: "A node is over its memory budget, so all nodes refuse new and renewed memberships. See " +
-			`"Memory limit" in docs/OPERATIONS.md.`,
+			"docs/OPERATIONS.md#memory-limit.",
 		Advice: "give the nodes more memory, add nodes and split shards, empty segments, or wait for a tick to remove expired " +
 			"memberships",
 	},
@@ -63,7 +63,7 @@ var criticalKinds = []Kind{
 		Code:  OutboxFull,
 		Lasts: true,
 		Meaning: "A shard refuses all writes, because its outbox of writes for PostgreSQL is full, or its leader's disk does not " +
-			`keep up with it. See "When PostgreSQL is down" in docs/POSTGRES.md.`,
+			"keep up with it. See docs/POSTGRES.md#when-postgresql-is-down.",
 		Advice: "bring PostgreSQL back, or raise postgres.outbox_bytes_max with headcount set",
 	},
 	{
@@ -83,7 +83,7 @@ var criticalKinds = []Kind{
 		Meaning: "The database belongs to another cluster, so this cluster does not use it. Dismissing the finding takes the " +
 			"database over, but loads nothing from it.",
 		Advice: "if this cluster is a rehearsal, stop it; if its URL is wrong, correct that; only if it is to have this database, " +
-			`stop the other cluster for good and run headcount resync; see "Two clusters on one database" in docs/POSTGRES.md`,
+			"stop the other cluster for good and run headcount resync; see docs/POSTGRES.md#two-clusters-on-one-database",
 	},
 	{
 		Code:  OwnerUnchecked,
@@ -100,14 +100,14 @@ var criticalKinds = []Kind{
 		Lasts:   true,
 		Meaning: "PostgreSQL lacks writes that the cluster cannot copy again. Erased users may be back in the table.",
 		Advice: "restore PostgreSQL to a later time, or repeat the missing writes and run headcount verify --close-gaps; see " +
-			`"Closing a gap" in docs/POSTGRES.md`,
+			"docs/POSTGRES.md#closing-a-gap",
 	},
 	{
 		Code:    RowsRefused,
 		Lasts:   true,
 		Meaning: "PostgreSQL has rejected writes, which may include erasures.",
 		Advice: "read the errors in the table quarantine, remove their cause, and release the rows; see " +
-			`"Quarantine" in docs/POSTGRES.md`,
+			"docs/POSTGRES.md#quarantine",
 	},
 	{
 		Code:  PostgresDiffers,
@@ -115,7 +115,7 @@ var criticalKinds = []Kind{
 		Acts:  true,
 		Meaning: "A check or a member list has found that PostgreSQL differs from the cluster. Member lists and exports of those " +
 			"segments fail.",
-		Advice: `run headcount verify to find the rows that differ, repair them as "Verifying the copy" in docs/POSTGRES.md says, ` +
+		Advice: "run headcount verify to find the rows that differ, repair them as docs/POSTGRES.md#verifying-the-copy says, " +
 			"and run headcount dismiss postgres-differs to have the copy checked again",
 	},
 	{
@@ -133,7 +133,7 @@ var criticalKinds = []Kind{
 		Event: true,
 		Acts:  true,
 		Meaning: "The cluster was restored or recovered, or PostgreSQL has writes that the cluster lacks, which may be erasures. " +
-			`It refuses writes, lookups and member lists until a resync (see "Resync" in docs/RECOVERY.md).`,
+			"It refuses writes, lookups and member lists until a resync (see docs/RECOVERY.md#resync).",
 		Advice: "run headcount resync; only if the database is gone, or this is a rehearsal without one, run headcount dismiss " +
 			"resync-needed to serve the older data",
 	},

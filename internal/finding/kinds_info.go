@@ -5,7 +5,7 @@ import "time"
 var infoKinds = []Kind{
 	{
 		Code:    NodeDrained,
-		Meaning: `A node is drained for maintenance. See "Draining a node" in docs/OPERATIONS.md.`,
+		Meaning: "A node is drained for maintenance. See docs/OPERATIONS.md#draining-a-node.",
 		Advice:  "when the node's maintenance is over, run headcount undrain NODE",
 	},
 	{
@@ -16,7 +16,7 @@ var infoKinds = []Kind{
 	{
 		Code:    SettingsDiffer,
 		After:   5 * time.Second,
-		Meaning: `A node's cluster.yml differs from the settings that are in force. See "Settings" in docs/OPERATIONS.md.`,
+		Meaning: "A node's cluster.yml differs from the settings that are in force. See docs/OPERATIONS.md#settings.",
 		Advice: "run headcount set to see the values in force; correct cluster.yml, or change the cluster's values with headcount set, " +
 			"which alone can drop points of the history",
 	},
@@ -47,7 +47,7 @@ var infoKinds = []Kind{
 	{
 		Code:    NodeOpen,
 		Meaning: "A node listens on an address other than loopback without requiring TLS or tokens.",
-		Advice:  `require TLS and tokens, as "Securing a running cluster" in docs/SECURITY.md describes`,
+		Advice:  "require TLS and tokens, as docs/SECURITY.md#securing-a-running-cluster describes",
 	},
 	{
 		Code:    ReleasesDiffer,

@@ -12,7 +12,7 @@ var warningKinds = []Kind{
 	{
 		Code:  NodeNotReady,
 		After: 10 * time.Second,
-		Meaning: `A node runs, but is not ready for clients (see "Readiness" in docs/OPERATIONS.md). While the node joins or ` +
+		Meaning: "A node runs, but is not ready for clients (see docs/OPERATIONS.md#readiness). While the node joins or " +
 			"leaves, this finding is only information.",
 		Advice: "if the node stays unready, read its log",
 	},
@@ -63,7 +63,7 @@ var warningKinds = []Kind{
 		Code:  MemoryLow,
 		After: 5 * time.Second,
 		Meaning: "Memberships take most of a node's memory budget, or its machine is running out of memory before the node reaches " +
-			`any limit. See "Memory limit" in docs/OPERATIONS.md.`,
+			"any limit. See docs/OPERATIONS.md#memory-limit.",
 		Advice: "give the nodes more memory, add nodes, or empty segments, before writes are refused",
 	},
 	{
@@ -82,14 +82,14 @@ var warningKinds = []Kind{
 		Code:  PostgresDown,
 		After: 5 * time.Second,
 		Meaning: "PostgreSQL takes no writes, or keeps failing to empty or replace a large segment. The message estimates when the " +
-			`cluster will refuse writes (see "When PostgreSQL is down" in docs/POSTGRES.md).`,
+			"cluster will refuse writes (see docs/POSTGRES.md#when-postgresql-is-down).",
 		Advice: "repair PostgreSQL or the connection to it before an outbox is full, or raise postgres.outbox_bytes_max with " +
 			"headcount set to gain time; nothing is lost meanwhile",
 	},
 	{
 		Code: PostgresBehind,
 		Meaning: "Writes take a long time to reach PostgreSQL, which is expected after a large import. If the message names " +
-			`write.expiry_step, see "Rounding expiries" in docs/CLIENTS.md.`,
+			"write.expiry_step, see docs/CLIENTS.md#rounding-expiries.",
 		Advice: "if the outbox keeps growing, look at PostgreSQL's disk and locks",
 	},
 	{
@@ -127,7 +127,7 @@ var warningKinds = []Kind{
 		Code:  WebhookFailing,
 		Lasts: true,
 		Meaning: "Deliveries to a webhook keep failing, or a node has webhooks but no PostgreSQL. See " +
-			`"Webhooks" in docs/CHANGES.md.`,
+			"docs/CHANGES.md#webhooks.",
 		Advice: "repair the delivery before the feed deletes the waiting changes, or take the webhook out of cluster.yml",
 	},
 	{
@@ -157,7 +157,7 @@ var warningKinds = []Kind{
 	{
 		Code:    PurgeOverdue,
 		Meaning: "A node is late in purging the IDs of erased users from its files.",
-		Advice:  `check the node's disk, or raise cluster.purge_within; see "Where data remains" in docs/ERASING.md`,
+		Advice:  "check the node's disk, or raise cluster.purge_within; see docs/ERASING.md#where-data-remains",
 	},
 	{
 		Code:    BackupFailed,
@@ -169,7 +169,7 @@ var warningKinds = []Kind{
 	{
 		Code: CertificateOld,
 		Meaning: "A node's certificate, or that of an authority above it, expires soon. See " +
-			`"Renewing a certificate" in docs/SECURITY.md.`,
+			"docs/SECURITY.md#renewing-a-certificate.",
 		Advice: "renew the certificate, or find out why its automatic renewal has failed",
 	},
 	{
@@ -204,7 +204,7 @@ var warningKinds = []Kind{
 		Code:  SegmentUnprotected,
 		After: 5 * time.Second,
 		Meaning: "A node's cluster.yml lists a segment as protected, but the cluster does not protect it. See " +
-			`"Opt-outs" in docs/ERASING.md.`,
+			"docs/ERASING.md#opt-outs.",
 		Advice: "protect the segments with headcount set write.protected_segments, or take them out of cluster.yml",
 	},
 	{

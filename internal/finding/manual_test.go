@@ -28,7 +28,7 @@ var sections = []struct {
 var (
 	// literal matches a command with its arguments, a flag, or the name of a setting, a file or a table.
 	literal = regexp.MustCompile(`headcount [a-z]+( (--[a-z-]+|[a-z]+([-._][a-z]+)+|NODE|up|auto)\b)*|--[a-z-]+|\w+(_\w+|\.[a-z_]{3,})`)
-	mention = regexp.MustCompile(`(?:"([^"]+)" in )?docs/(\w+\.md)`)
+	mention = regexp.MustCompile(`docs/(\w+\.md(#[\w-]+)?)`)
 )
 
 func TestFindingsPageIsCurrent(t *testing.T) {
@@ -71,12 +71,5 @@ func findingTables() string {
 
 // markdown sets the literals of a plain text as code, and turns its mentions of the manual into links.
 func markdown(text string) string {
-	return mention.ReplaceAllStringFunc(literal.ReplaceAllString(text, "`$0`"), func(words string) string {
-		parts := mention.FindStringSubmatch(words)
-		heading, page := parts[1], parts[2]
-		if heading == "" {
-			return fmt.Sprintf("[%s](%[1]s)", page)
-		}
-		return fmt.Sprintf("[%s](%s#%s)", heading, page, strings.ToLower(strings.ReplaceAll(heading, " ", "-")))
-	})
+	return mention.ReplaceAllString(literal.ReplaceAllString(text, "`$0`"), "[$1]($1)")
 }

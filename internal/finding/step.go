@@ -10,5 +10,5 @@ func StepAdvice(avoidable, written int64) string {
 	}
 	return fmt.Sprintf("%d%% of the rows written to PostgreSQL only move an expiry by less than an hour: to avoid these writes, "+
 		"use the settings write.expiry_step: 1h and write.expiry_step_applies_to: all "+
-		`(see "Rounding expiries" in docs/CLIENTS.md)`, min(100*avoidable/written, 100))
+		"(see docs/CLIENTS.md#rounding-expiries)", min(100*avoidable/written, 100))
 }

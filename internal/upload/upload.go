@@ -1,5 +1,6 @@
 // Package upload defines the types of an upload that the API, the nodes and the shards have in common. An upload is many writes
-// that count as of the moment at which the first was announced. docs/UPLOADS.md has the rules and the design.
+// that count as of the moment at which the first was announced. docs/API.md#uploads has the rules, and
+// docs/design/ARCHITECTURE.md the design.
 package upload
 
 import (

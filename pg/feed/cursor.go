@@ -99,7 +99,7 @@ func (s state) resume(ctx context.Context, tx pgx.Tx, q Query, resumed int64) (c
 		return cursor{found, min(max(from, to), s.purged), resumed}, nil
 	}
 	return c, fmt.Errorf("%w, because %s: take a new cursor with after=now, list the members again, "+
-		"and forget every user who is not among them; see docs/CHANGES.md", ErrGone, cause)
+		"and forget every user who is not among them; see docs/CHANGES.md#when-a-cursor-is-gone", ErrGone, cause)
 }
 
 func (s state) placeOf(ctx context.Context, tx pgx.Tx, number int64) (place, error) {

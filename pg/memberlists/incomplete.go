@@ -10,9 +10,9 @@ var ErrIncomplete = errors.New("the list may lack members")
 
 // The reasons for which a list may lack members, besides lag.
 var (
-	ErrGap        = incomplete("PostgreSQL lacks writes that cannot be copied any more: close the gap as docs/POSTGRES.md says")
+	ErrGap        = incomplete("PostgreSQL lacks writes that cannot be copied any more: close the gap as docs/POSTGRES.md#closing-a-gap says")
 	ErrQuarantine = incomplete("PostgreSQL has refused writes of its segments: see the finding rows-quarantined in headcount status")
-	ErrDiffers    = incomplete("PostgreSQL differs from the cluster in its segments: find the rows with headcount verify, and repair them as docs/POSTGRES.md says")
+	ErrDiffers    = incomplete("PostgreSQL differs from the cluster in its segments: find the rows with headcount verify, and repair them as docs/POSTGRES.md#repairing-a-difference says")
 )
 
 func incomplete(why string) error { return fmt.Errorf("%w, because %s", ErrIncomplete, why) }

@@ -36,7 +36,7 @@ const (
 
 // ErrStarved explains [Starved].
 var ErrStarved = errors.New(`PostgreSQL or its pooler has no connection left for the copy, so lists and the feed are refused ` +
-	`until the copy gets a connection: see "Number of connections" in docs/POSTGRES_SETUP.md`)
+	"until the copy gets a connection: see docs/POSTGRES.md#number-of-connections")
 
 // Shortage returns what this node's own attempts to connect have shown. A nil Budget has none.
 func (b *Budget) Shortage() Shortage {

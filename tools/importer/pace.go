@@ -27,7 +27,7 @@ const askEvery = 50 * time.Millisecond
 var errAhead = errors.New("the copy in PostgreSQL is behind; --full-speed would not wait for it")
 
 var errQuarantined = errors.New("all records are imported, but PostgreSQL has refused writes meanwhile, so member lists, which come from PostgreSQL, may lack users: " +
-	`see the table "quarantine" for the cause, and release the rows as docs/POSTGRES.md says`)
+	`see the table "quarantine" for the cause, and release the rows as docs/POSTGRES.md#quarantine says`)
 
 // pace follows how far PostgreSQL has the writes of an import. Any goroutine may use it.
 type pace struct {

@@ -1,7 +1,7 @@
-// Package manual has the tests that keep the manual true. They run the commands of docs/TUTORIAL.md, docs/PAGE_VIEWS.md and
-// docs/PRODUCTION.md, those of docs/RECIPES.md and of a section each of docs/ERASING.md and docs/RECOVERY.md, and the programs of
-// docs/CLIENTS.md against real clusters. They compare docs/COMMANDS.md with the program's help.
-// Package deploy checks the links, and that no page names a commit.
+// Package manual has the tests that keep the manual true. They run the examples of the README and of these pages against real
+// clusters: TUTORIAL, CLIENTS, ERASING and RECIPES, the production cluster of OPERATIONS, and the recovery of one segment.
+// They compare docs/COMMANDS.md with the program's help.
+// Package deploy checks the links and citations, and that no page names a commit.
 //
 // What docs/CLIENTS.md says of the Go, Python and Node.js clients is tested once for all three: see scenario_test.go.
 //

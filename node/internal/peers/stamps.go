@@ -62,7 +62,7 @@ func (p *Peers) checkStamp(by string, seen datadir.Stamp) error {
 	if p.Dir.CaughtUpAfter(seen) { // its votes have done what harm they could, and now it has what its leaders have
 		f := finding.New(finding.WritesLost, "the node has started from an older copy of its data directory, and voted before node %s could tell it that the copy is outdated. "+
 			"Writes that the node had confirmed may be lost", by).On(p.Self.ID).At(time.Now().Unix())
-		f = f.Advise(`see "Acknowledged writes are lost" in docs/RECOVERY.md`)
+		f = f.Advise("see docs/RECOVERY.md#acknowledged-writes-are-lost")
 		if p.setBack.CompareAndSwap(nil, &f) {
 			p.Logger.Error(f.Message)
 		}

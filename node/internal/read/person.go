@@ -78,7 +78,7 @@ func (rd *Reader) searchCopy(ctx context.Context, id []byte) (found memberlists.
 	case errors.Is(err, errNoCopy):
 		return found, &fault.Behind{Reason: noPersonalData + "this node has a database, but the cluster copies nothing there: set postgres.url on all nodes, or on none"}
 	case errors.Is(err, memberlists.ErrGap):
-		return found, &fault.Behind{Reason: noPersonalData + "PostgreSQL has lost writes: close the gap as docs/POSTGRES.md says", RetryAfter: repairTime}
+		return found, &fault.Behind{Reason: noPersonalData + "PostgreSQL has lost writes: close the gap as docs/POSTGRES.md#closing-a-gap says", RetryAfter: repairTime}
 	case errors.Is(err, memberlists.ErrIncomplete):
 		return found, &fault.Behind{Reason: noPersonalData + "PostgreSQL lacks writes that the cluster has acknowledged: ask again, and see headcount status"}
 	}

@@ -15,7 +15,7 @@ import (
 
 // ErrWrongEncoding stops the copy, which would give a renewed membership a second row and leave the row of an erased user. It
 // also stops a resync, which would load the wrong names.
-var ErrWrongEncoding = errors.New(`the table users has names that an earlier release stored in the wrong encoding: repair them as "Names in the wrong encoding" in docs/UPGRADING.md says`)
+var ErrWrongEncoding = errors.New("the table users has names that an earlier release stored in the wrong encoding: repair them as docs/UPGRADING.md#names-in-the-wrong-encoding says")
 
 // sqlFindMisread fails with [stateMisread] at a name that is not ASCII, and whose bytes in the encoding headcount.encoding are
 // valid UTF-8. The bytes of a name that was stored right hardly ever are.

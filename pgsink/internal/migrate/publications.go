@@ -45,7 +45,7 @@ func (s *Schema) sparingSubscribers(ctx context.Context, tx pgx.Tx, change func(
 	if err != nil || names == nil {
 		return err
 	}
-	what := fmt.Sprintf(`a publication has %s, and its subscribers stop until they have the same tables and columns: see "Logical replication" in docs/POSTGRES_SETUP.md`,
+	what := fmt.Sprintf("a publication has %s, and its subscribers stop until they have the same tables and columns: see docs/POSTGRES.md#logical-replication",
 		strings.Join(names, ", "))
 	if s.warn == nil {
 		return fmt.Errorf("%s, and then run headcount migrate up", what)

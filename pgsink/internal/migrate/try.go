@@ -25,14 +25,14 @@ SELECT coalesce(
     (SELECT 'the database is read-only: name the primary in the URL, or add target_session_attrs=read-write'
      WHERE pg_is_in_recovery() OR current_setting('default_transaction_read_only')::boolean),
 
-    (SELECT 'the role lacks ' || min(privilege || ' on ' || name) || ': see "Running with a restricted role" in docs/POSTGRES_SETUP.md'
+    (SELECT 'the role lacks ' || min(privilege || ' on ' || name) || ': see docs/POSTGRES.md#running-with-a-restricted-role'
      FROM tables, unnest(privileges) AS privilege WHERE NOT has_table_privilege(oid, privilege)),
 
-    (SELECT 'the role may not execute ' || min(proname::text) || ': see "Running with a restricted role" in docs/POSTGRES_SETUP.md'
+    (SELECT 'the role may not execute ' || min(proname::text) || ': see docs/POSTGRES.md#running-with-a-restricted-role'
      FROM pg_proc WHERE proname IN ('headcount_advance', 'headcount_one_by_one')
      AND pg_function_is_visible(oid) AND NOT has_function_privilege(oid, 'EXECUTE')),
 
-    (SELECT 'row-level security on ' || min(name) || ' applies to the role: see "Row-level security" in docs/POSTGRES_SETUP.md'
+    (SELECT 'row-level security on ' || min(name) || ' applies to the role: see docs/POSTGRES.md#row-level-security'
      FROM tables WHERE row_security_active(oid) AND NOT current_setting('row_security')::boolean),
 
     (SELECT 'the database has a table ' || min(name) || ' of another application: give Headcount a database of its own'
@@ -51,7 +51,7 @@ SELECT coalesce(
     WHEN NOT has_language_privilege('plpgsql', 'USAGE')
         THEN 'the role may not create functions: grant it USAGE ON LANGUAGE plpgsql, or run headcount migrate up as one that may'
     WHEN EXISTS (SELECT FROM pg_publication WHERE puballtables)
-        THEN 'a publication would cover the new tables: see "Logical replication" in docs/POSTGRES_SETUP.md'
+        THEN 'a publication would cover the new tables: see docs/POSTGRES.md#logical-replication'
     END)`
 
 // Try returns nil if nodes could copy to a database, and otherwise the obstacle. It changes nothing.

@@ -39,7 +39,7 @@ type Pods struct {
 	Token   string                       // the administrator's
 }
 
-// NewPods lays out three pods with empty volumes, creates their secrets by the commands of docs/KUBERNETES.md, and starts no pod.
+// NewPods lays out three pods with empty volumes, creates their secrets by the commands of docs/OPERATIONS.md#kubernetes, and starts no pod.
 func NewPods(t *testing.T) *Pods {
 	p := &Pods{Cluster: harness.NewCluster(t, 3, harness.Settings{}), t: t, Mount: t.TempDir(), Secrets: map[string]map[string]string{}}
 	p.Spec = readObjects(t, "kubernetes.yaml", "StatefulSet")[0].Spec.Template.Spec

@@ -13,7 +13,7 @@ import (
 	"headcount/systemtest/internal/harness"
 )
 
-// secretCommands finds the block of docs/KUBERNETES.md that makes the certificates, the token and their secrets.
+// secretCommands finds the block of docs/OPERATIONS.md#kubernetes that makes the certificates, the token and their secrets.
 var secretCommands = regexp.MustCompile("(?s)```sh\\s+(headcount cert ca\n.*?)```")
 
 // createSecrets runs that block with a kubectl that only notes its arguments.

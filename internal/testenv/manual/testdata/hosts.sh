@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# What docs/PRODUCTION.md needs of three hosts, on one machine and without root. A host is a directory under $hosts, and the
+# What docs/OPERATIONS.md#a-production-cluster needs of three hosts, on one machine and without root. A host is a directory under $hosts, and the
 # test moves the page's paths into it. $hosts/package has the files of deploy/package.
 
 sudo() {

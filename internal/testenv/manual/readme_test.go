@@ -1,0 +1,22 @@
+package manual
+
+import (
+	"testing"
+
+	"headcount/bench/local"
+)
+
+// Package systemtest tests `make run` itself. This test has a cluster of the same shape.
+func TestTheExampleOfTheReadme(t *testing.T) {
+	needPrograms(t, "bash", "curl")
+	_, o := startCluster(t, local.Options{Postgres: "none"})
+	steps := examplesIn(movePorts(read(t, "README.md"), o.Port))
+	if len(steps) != 3 {
+		t.Fatalf("README.md has %d examples, want the make targets, a write and a count", len(steps))
+	}
+	write, count := steps[1], steps[2]
+
+	// It stands for the moment that a reader takes to paste the second command.
+	pause := example{code: "curl -fso /dev/null http://" + loopback(o.Port+2) + "/segments/count?consistency=linearizable\n"}
+	follower(t, openTerminal(t, o.Port))(write, pause, count)
+}
