@@ -39,9 +39,35 @@
 //	PostgreSQL     outage, outboxfull, postgresfaults, hostile, step, resync, wrongtable*, copylife, copycheck*, webhook*
 //	operations     recovery, security, findings*, metrics, prometheus, kubernetes, s3
 //	releases       upgrade*, rollout; fixture* and releases (what each release has stored, in testdata/releases)
-//	all at once    matrix* (each fault at each step), chaos* (random faults): see CONTRIBUTING.md
+//	all at once    matrix* (each fault at each step), chaos* (random faults): see below
 //	privacy        defaults* (no answer has somebody who has opted out or was erased)
 //	the tests      schedule and guarantees (what .ci/run runs), planted (bugs that they must catch), chaosharness (the faults are real)
+//
+// # Faults in combination
+//
+// TestMatrix holds an operation at a step that package failpoint names, and causes a fault there. A case is called
+// operation-step-fault-role, where the role is that in the Raft group which takes the step. It fails if the step is never
+// reached, or if a process ends by itself. To add a step, declare it in internal/failpoint/step.go, call failpoint.Reach
+// after it, and list it in matrixOperations.
+//
+// TestNight does the same to an import --replace, with recoveries of the nodes and of PostgreSQL among its faults. Memory,
+// PostgreSQL and the member list must have the old list or the new one, with the later writes that either side has kept,
+// and no draft may remain. A fault that ends in -late takes its backup at the step, and returns to it after the replacement.
+//
+// TestLifeOfTheDatabase crosses the faults of PostgreSQL with the states of the cluster. Member lists, the feed and a
+// webhook must be right, be refused, or tell their reader to start anew.
+//
+// TestFiles finds its cases by walking a data directory, so it covers any file that is added.
+//
+// TestChaos causes random faults, some at once. After each round the replicas must converge, the histories of concurrent
+// clients must be linearizable, and the findings must end. Two readers of the feed that fail at random must rebuild
+// exactly the members. Neither lists the members to catch up, because that would hide lost events.
+//
+// During chaos, life and night, one client erases, removes and opts out users, and no member list may have one of them.
+//
+// The matrix and chaos also check progress. A ready node always answers a count with 503, or with a number that was true
+// within its Headcount-Age plus a second. Soon after a lasting fault begins, every healthy node is ready, and takes writes
+// for each shard that has a majority. After the fault, the cluster returns to full strength, and equals the model.
 //
 // # Which tests run
 //
