@@ -105,7 +105,7 @@ func printIDs(to io.Writer, ids iter.Seq2[string, error]) error {
 	return out.Flush()
 }
 
-const copiedHelp = `The answer is one word:
+const copiedHelp = `The answer is one word, and the exit status is 0 for each of them:
 
   copied        PostgreSQL has all acknowledged writes.
   quarantined   PostgreSQL has all but the writes that it has refused: see headcount status.

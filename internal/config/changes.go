@@ -135,6 +135,7 @@ func parseSecrets(s string) (secrets [][]byte, _ error) {
 
 const segmentsAdvice = "the titles that the receiver may get, as in [sports, news], or all for every segment that anybody watches"
 
+// parseSegments returns no titles for the bare word all. In a list, as in [all], that word is the title of one segment.
 func parseSegments(node *yaml.Node) (titles []string, _ error) {
 	if node.Kind == yaml.ScalarNode && strings.EqualFold(node.Value, "all") {
 		return nil, nil

@@ -111,7 +111,7 @@ var (
 	CopyRows                    = gauge("headcount_copy_rows", "Rows that the last check read in the table users.")
 	CopyExpiredRows             = gauge("headcount_copy_expired_rows", "Those of them that had expired. postgres.retention deletes such rows.")
 	ReadsHedged                 = counter("headcount_reads_hedged_total", "Reads that were sent to a second replica because the first was late.")
-	MembersWithheld             = counter("headcount_members_withheld_total", "Users whom PostgreSQL would have listed, but the cluster excludes.")
+	MembersWithheld             = counter("headcount_members_withheld_total", "Users whom PostgreSQL would have listed, but the cluster excludes. Ordinary lag raises it too.")
 )
 
 // The feed of changes, and webhooks.

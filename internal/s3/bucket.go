@@ -3,7 +3,7 @@
 // A reader gets all of one version of an object, or an error. An object that is written appears whole or not at all.
 // Memory does not depend on an object's size, a silent store is given up, and no error shows credentials or the endpoint.
 // A request outlasts throttling, a short outage of the store, and the expiry of its credentials. AWS_MAX_ATTEMPTS replaces
-// that patience with a number of attempts.
+// that patience with a number of attempts. Keys in the environment cannot be renewed, so a request fails once they expire.
 //
 // The region is us-east-1 unless the settings name one, or the store answers that the bucket is in another. Without any
 // credentials, the SDK asks EC2's metadata service, unless AWS_EC2_METADATA_DISABLED is true. Objects get the bucket's default

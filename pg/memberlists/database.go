@@ -70,7 +70,8 @@ func Open(url string, budget *pgurl.Budget, guard func() string) (*Database, err
 	return db, nil
 }
 
-// streamsMax leaves half of the connections to pages.
+// streamsMax leaves half of the connections to pages. A stream whose client has disconnected keeps its place until PostgreSQL has
+// sorted it.
 func (db *Database) streamsMax() int64 { return int64(db.pool.Stat().MaxConns() / 2) }
 
 // Close breaks off all lists, and waits for their connections.

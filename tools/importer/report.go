@@ -106,6 +106,8 @@ const dryRunShown = 10
 
 // dryRun reads a source as [Run] does, and prints the first memberships. If no node answers, it
 // warns of what a cluster with the default settings refuses.
+//
+// It refuses the same input as Run, except a title with spaces at its ends, which the cluster refuses only for a new segment.
 func dryRun(ctx context.Context, o Options) (err error) {
 	m := &importer{o: o, output: &output{to: o.Out}}
 	if o.Refused != "" {

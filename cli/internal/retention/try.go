@@ -21,7 +21,8 @@ const (
 	cleanTimeout = 5 * time.Second // after that, or after an interrupt
 )
 
-// Try writes, lists and deletes in a place as a scheduled backup does, and leaves nothing there.
+// Try writes, lists and deletes in a place as a scheduled backup does, and leaves nothing there. Only a bucket with versioning
+// keeps the small object headcount-check-…, as a deleted version.
 func Try(ctx context.Context, to string) error {
 	if err := Check(ctx, to); err != nil {
 		return err

@@ -16,7 +16,8 @@ import (
 
 // The schema versions at which a database may stay. A node does not copy to a schema that is newer than its own. So a database
 // stays at one of these versions until the cluster needs more, and the copy goes on under a role that
-// may not migrate.
+// may not migrate. The first suppression or resync needs Suppressions, the first watch needs Feed, and the first emptying or
+// replacement of a large segment needs LargeLists.
 const (
 	Released     = 6
 	Suppressions = 7
