@@ -143,7 +143,8 @@ http:
   # reply closes its connection, so that load balancers stop using the node before its port
   # closes. Make it longer than they take to notice, and allow the node at least 10s more
   # than this to stop (docker stop --time, systemd's TimeoutStopSec). SIGINT (Ctrl-C) skips
-  # the delay or cuts it short.
+  # the delay or cuts it short. SIGHUP makes a node that uses certificates or tokens read its
+  # files again, and stops any other node as SIGTERM does.
   stop_delay: 3s
 
   # The maximum number of client connections, in total and from one IP address. Further
