@@ -110,6 +110,11 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 			s.current.Store(&backupState{last: dir.Last(ctx)})
 			continue // until the nodes have told each other
 		}
+		if n.AwaitsResync() { // a backup would give a new date to users who were erased since
+			since = now
+			s.change(func(state *backupState) { state.overdueAt = time.Time{} })
+			continue
+		}
 		if schedule.Every != every {
 			every, since = schedule.Every, now
 		}

@@ -9,6 +9,7 @@ import (
 
 	"headcount/internal/finding"
 	"headcount/systemtest/internal/harness"
+	"headcount/systemtest/internal/postgres"
 )
 
 func TestScheduledBackups(t *testing.T) {
@@ -30,6 +31,33 @@ func TestScheduledBackups(t *testing.T) {
 		t.Errorf("%q, want two and the other cluster's", files)
 	}
 	harness.Command(t, "backup", "verify", harness.LastFile(dir, "*")).Want(t, 0, "intact")
+}
+
+func TestScheduledBackupsWaitForTheResync(t *testing.T) {
+	harness.ParallelLight(t)
+	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "backup")
+	c := harness.StartCluster(t, harness.Settings{PostgresURL: postgres.NewDatabase(t)})
+	n := c.Nodes[0]
+	headcount := func(args ...string) harness.Result { return harness.Command(t, append(args, "--url", n.Base)...) }
+	headcount("put", "ann", "sports").Want(t, 0, "created")
+	headcount("backup", "--to", file).Want(t, 0, "wrote")
+	headcount("rm", "ann", "--suppress", "none").Want(t, 0, "erased")
+	waitCopied(t, n)
+
+	c.Kill(c.Nodes...)
+	for _, each := range c.Nodes {
+		each.Data = t.TempDir()
+	}
+	c.Settings.More = fmt.Sprintf("backup: {to: %q, every: 1s, keep: 100}\n", dir)
+	c.WriteFile(c.Nodes)
+	c.Offline(n, "restore", file).Want(t, 0, "")
+	c.StartAll()
+	c.WaitReady(c.Nodes...)
+	time.Sleep(4 * time.Second) // in which some backups are due
+	if early := harness.LastFile(dir, "*"); early != "" {
+		t.Errorf("%s was written while the cluster had an erased user", early)
+	}
+	harness.WaitLogged(t, c.Nodes[:1], "action=backup", func() { headcount("resync").Want(t, 0, "") })
 }
 
 func TestSettingsByCommandAndFile(t *testing.T) {
