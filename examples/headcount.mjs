@@ -123,6 +123,8 @@ export class Headcount {
    * Returns the user's segments, each with its expiry in Unix seconds. Gives up after `within` seconds.
    * That time covers all attempts, from resolving the name to the last byte of the reply. The result includes every
    * acknowledged write. For a local lookup, which may be stale, use `request`.
+   *
+   * An erased user has no segments, even after an opt-out: see docs/ERASING.md#3-exclude-it-in-lookups.
    * @param {string} user
    * @param {{minVersion?: string, within?: number}} options
    * @returns {Promise<Map<string, number>>}

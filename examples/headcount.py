@@ -155,6 +155,8 @@ class Headcount:
 
         That time covers all attempts, from resolving the name to the last byte of the reply. The result includes every
         acknowledged write. For a local lookup, which may be stale, use `request`.
+
+        An erased user has no segments, even after an opt-out: see docs/ERASING.md#3-exclude-it-in-lookups.
         """
         reply, _ = self._call("POST", "/users/lookup", {"IDs": [user]}, repeatable=True, min_version=min_version, within=within)
         return {segment["title"]: segment["expiredSegment"] for segment in reply["users"][0]["segments"]}

@@ -74,10 +74,10 @@ func startWebServer(t *testing.T, r recipe, nodes ...string) *webServer {
 	command := regexp.MustCompile("(?s)```sh\n(" + r.program + " .*?)```").FindStringSubmatch(section)
 	port := fmt.Sprint(harness.FreePorts(t, 1))
 	s := &webServer{t: t, recipe: r, dir: t.TempDir(), log: filepath.Join(t.ArtifactDir(), "server.log"), url: "http://127.0.0.1:" + port}
-	s.command = strings.NewReplacer(append(r.replace, "8030", port)...).Replace(command[1])
+	s.command = strings.NewReplacer(append(r.replace, "8080", port)...).Replace(command[1])
 
 	// With a longer interval, each reload and stop finds tags that are not sent yet.
-	code := strings.NewReplacer("http://127.0.0.1:8000", nodes[0], "http://127.0.0.1:8001", nodes[1], "http://127.0.0.1:8002", nodes[2], "8030", port,
+	code := strings.NewReplacer("http://127.0.0.1:8000", nodes[0], "http://127.0.0.1:8001", nodes[1], "http://127.0.0.1:8002", nodes[2], "8080", port,
 		`"visitors"`, fmt.Sprintf("%q", "visitors-"+r.name), "drop_when_full=True", "drop_when_full=True, interval=1", "dropWhenFull: true", "dropWhenFull: true, interval: 1",
 	).Replace(app[2])
 	extension := ".mjs"

@@ -16,9 +16,9 @@ var infoKinds = []Kind{
 	{
 		Code:    SettingsDiffer,
 		After:   5 * time.Second,
-		Meaning: "A node's cluster.yml differs from the settings that are in force. See docs/OPERATIONS.md#settings.",
-		Advice: "run headcount set to see the values in force; correct cluster.yml, or change the cluster's values with headcount set, " +
-			"which alone can drop points of the history",
+		Meaning: "A node's cluster.yml differs from the settings that are in force, as after headcount set, or because its value would " +
+			"drop points of the history. See docs/OPERATIONS.md#settings.",
+		Advice: "run headcount set to see the values in force; correct cluster.yml, or change the cluster's values with headcount set",
 	},
 	{
 		Code:    NodeNotJoined,

@@ -14,9 +14,5 @@ func TestTheExampleOfTheReadme(t *testing.T) {
 	if len(steps) != 3 {
 		t.Fatalf("README.md has %d examples, want the make targets, a write and a count", len(steps))
 	}
-	write, count := steps[1], steps[2]
-
-	// It stands for the moment that a reader takes to paste the second command.
-	pause := example{code: "curl -fso /dev/null http://" + loopback(o.Port+2) + "/segments/count?consistency=linearizable\n"}
-	follower(t, openTerminal(t, o.Port))(write, pause, count)
+	follower(t, openTerminal(t, o.Port))(steps[1:]...)
 }
