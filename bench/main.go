@@ -4,6 +4,8 @@
 //	go run ./bench load --headcount OLD --against NEW --runs 5
 //	go run ./bench load --against-set cluster.shards=16 --idle 10s
 //	go run ./bench load --senders 4,16,320 --bulk 20000 --beside 100
+//	go run ./bench load --secure tls    what tokens and TLS cost
+//	go run ./bench load --against-order what order_by costs
 //	go run ./bench check                writes, and compares what is there with what was acknowledged
 //	go run ./bench compare              the same job, with Redis, PostgreSQL and etcd
 //	go run ./bench compare --workload day --scale 0.3 --against OLD --runs 3 --duration 20s
