@@ -110,7 +110,9 @@ func (s *scheduledBackups) run(ctx context.Context, n *node.Node, f *files, logg
 			s.current.Store(&backupState{last: dir.Last(ctx)})
 			continue // until the nodes have told each other
 		}
-		if n.AwaitsResync() { // a backup would give a new date to users who were erased since
+		// A backup would give a new date to users who were erased since. A cluster that merely cannot read PostgreSQL is
+		// backed up, because its outbox may be the only copy of some writes.
+		if n.AwaitsResync() {
 			since = now
 			s.change(func(state *backupState) { state.overdueAt = time.Time{} })
 			continue

@@ -51,7 +51,7 @@ func (c *Client) Expiries(ctx context.Context, memberships []Membership, options
 }
 
 // SegmentBits returns which titles, categories and samples of an expression each user is in, in the form that api/openapi.json describes
-// under "Checking the rows of a table". It sends one request for up to 10,000 users, and needs nodes of 0.8.0 or later.
+// for POST /users/lookup/segments. It sends one request for up to 10,000 users, and needs nodes of 0.8.0 or later.
 func (c *Client) SegmentBits(ctx context.Context, ids []string, expression string, horizon UnixSeconds, options ...ReadOption) (bits []byte, _ error) {
 	r := request{doing: fmt.Sprintf("look up %d users", len(ids)), path: "/users/lookup/segments"}.with(options)
 	if !utf8.ValidString(expression) {

@@ -47,14 +47,17 @@ func TestTheIndexesLeadToEveryPage(t *testing.T) {
 	}
 }
 
-var citation = regexp.MustCompile(`(" (?:in|of) )?\b(docs/[\w/]+\.md)(?:#([\w-]+))?`)
+var (
+	sourceFile = regexp.MustCompile(`\.(go|ya?ml|json|sh|py|m?js|html|cfg|conf|sql|service)$|^Makefile$|^\.ci/run$`)
+	citation   = regexp.MustCompile(`(" (?:in|of) )?\b(docs/[\w/]+\.md)(?:#([\w-]+))?`)
+)
 
 // brokenCitations lists the pages and anchors that a tree's other files name, but that are not in that tree.
 func brokenCitations(t *testing.T, tree fs.FS) (broken []string) {
 	t.Helper()
 	pages := markdownPages(t, tree)
-	isSource := func(name string) bool { return path.Ext(name) != ".md" && name != "deploy/links_test.go" } // which has made-up pages
-	files := textsOf(t, tree, isSource)
+	files := textsOf(t, tree, sourceFile.MatchString)
+	delete(files, "deploy/links_test.go") // which has made-up pages
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		for _, match := range citation.FindAllStringSubmatch(files[name], -1) {
 			isByTitle, target, anchor := match[1] != "", match[2], match[3]

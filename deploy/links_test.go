@@ -114,17 +114,17 @@ func markdownPages(t *testing.T, tree fs.FS) map[string]string {
 // textsOf returns the text of each chosen file by its path. It leaves out what is built or downloaded.
 func textsOf(t *testing.T, tree fs.FS, isChosen func(name string) bool) map[string]string {
 	t.Helper()
-	generated := []string{".git", "data", "dist", "headcount", "bench/results"}
+	generated := []string{".git", "data", "dist", "bench/results"}
 	texts := map[string]string{}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		isGenerated := slices.Contains(generated, name) || entry.Name() == "node_modules"
+		isGenerated := slices.Contains(generated, name) || entry.Name() == "node_modules" || strings.HasPrefix(entry.Name(), "bench-cluster-")
 		if isGenerated && entry.IsDir() {
 			return fs.SkipDir
 		}
-		if isGenerated || !entry.Type().IsRegular() || !isChosen(name) {
+		if !entry.Type().IsRegular() || !isChosen(name) {
 			return nil
 		}
 		text, err := fs.ReadFile(tree, name)

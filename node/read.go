@@ -7,7 +7,6 @@ import (
 
 	"headcount/fsm"
 	"headcount/internal/audience"
-	"headcount/internal/errcode"
 	"headcount/internal/listing"
 	"headcount/node/internal/read"
 	"headcount/node/internal/write"
@@ -115,11 +114,8 @@ func (n *Node) Audience(ctx context.Context, r Read, e audience.Expr, at int64, 
 // until then the replicas keep what writes overwrite, so a node makes one at a time, and refuses more with a *Busy.
 func (n *Node) Backup(r Read) (io.ReadCloser, error) { return n.reader.Backup(r) }
 
-// AwaitsResync reports whether the cluster refuses writes, lookups and lists until a resync.
-func (n *Node) AwaitsResync() bool {
-	doubt := n.shards.Doubt()
-	return doubt != nil && doubt.Code == errcode.ResyncNeeded
-}
+// AwaitsResync reports whether the whole cluster refuses writes, lookups and lists until a resync.
+func (n *Node) AwaitsResync() bool { return n.shards.AwaitsResync() }
 
 // Age returns how old a local read may be now: it includes every write that was committed so long ago, in all
 // shards. It is an upper bound.

@@ -89,7 +89,7 @@ func wantPassedOn(t *testing.T, nodes []*harness.Node) {
 	}
 }
 
-// The commands that docs/OPERATIONS.md#kubernetes runs in the pod headcount-offline bring a cluster back.
+// The commands that docs/OPERATIONS.md#restoring-or-recovering-the-pods runs in the pod headcount-offline bring a cluster back.
 func TestRestoreAndRecoverAsOnKubernetes(t *testing.T) {
 	harness.ParallelLight(t)
 	p, backup := kubelet.NewPods(t), filepath.Join(t.TempDir(), "monday.backup")

@@ -53,9 +53,12 @@ func TestScheduledBackupsWaitForTheResync(t *testing.T) {
 	c.Offline(n, "restore", file).Want(t, 0, "")
 	c.StartAll()
 	c.WaitReady(c.Nodes...)
-	time.Sleep(4 * time.Second) // in which some backups are due
+	time.Sleep(15 * time.Second) // after which a backup would be overdue
 	if early := harness.LastFile(dir, "*"); early != "" {
 		t.Errorf("%s was written while the cluster had an erased user", early)
+	}
+	if status := headcount("status").Stdout; strings.Contains(status, string(finding.BackupFailed)) {
+		t.Errorf("the wait counts as a failure:\n%s", status)
 	}
 	harness.WaitLogged(t, c.Nodes[:1], "action=backup", func() { headcount("resync").Want(t, 0, "") })
 }

@@ -115,7 +115,7 @@ var criticalKinds = []Kind{
 		Acts:  true,
 		Meaning: "A check or a member list has found that PostgreSQL differs from the cluster. Member lists and exports of those " +
 			"segments fail.",
-		Advice: "run headcount verify to find the rows that differ, repair them as docs/POSTGRES.md#verifying-the-copy says, " +
+		Advice: "run headcount verify to find the rows that differ, repair them as docs/POSTGRES.md#repairing-a-difference says, " +
 			"and run headcount dismiss postgres-differs to have the copy checked again",
 	},
 	{

@@ -14,8 +14,8 @@ var infoKinds = []Kind{
 		Advice:  "restart the node when convenient",
 	},
 	{
-		Code:    SettingsDiffer,
-		After:   5 * time.Second,
+		Code:  SettingsDiffer,
+		After: 5 * time.Second,
 		Meaning: "A node's cluster.yml differs from the settings that are in force, as after headcount set, or because its value would " +
 			"drop points of the history. See docs/OPERATIONS.md#settings.",
 		Advice: "run headcount set to see the values in force; correct cluster.yml, or change the cluster's values with headcount set",
@@ -58,7 +58,7 @@ var infoKinds = []Kind{
 		Code:  LayoutOld,
 		After: 5 * time.Second,
 		Meaning: "The table of memberships in PostgreSQL has indexes that make renewals slower, and waits for its conversion. See " +
-			"docs/UPGRADING.md.",
+			"docs/UPGRADING.md#converting-the-table.",
 		Advice: "if the conversion has failed, run headcount migrate up as the table's owner, and not through a pooler; otherwise " +
 			"wait",
 	},

@@ -44,8 +44,8 @@ var (
 // were erased, and leave out of the outbox a write that only seems to be a repeat.
 func (set *Set) Doubt() *fault.NotApplied {
 	check := set.Seat.Check() // before its result is read
-	switch s := set.Document.Newest(); {
-	case s.Settings.OutboxBytesMax > 0 && s.AwaitsResync() || set.Seat.LacksWrites():
+	switch {
+	case set.AwaitsResync() || set.Seat.LacksWrites():
 		return errAwaitsResync
 	case check == seat.Checking:
 		return errChecking
@@ -53,6 +53,12 @@ func (set *Set) Doubt() *fault.NotApplied {
 		return errUnchecked
 	}
 	return nil
+}
+
+// AwaitsResync reports whether the cluster copies to PostgreSQL, and has agreed that it may lack writes which are there.
+func (set *Set) AwaitsResync() bool {
+	s := set.Document.Newest()
+	return s.Settings.OutboxBytesMax > 0 && s.AwaitsResync()
 }
 
 // Writable returns the core if this node may take the writes of clients.
