@@ -117,13 +117,18 @@ func (c *chaos) loseOne() func() {
 func (c *chaos) overloadOne() func() {
 	c.settle()
 	flooded := c.pick(1)
+	evictions := func() int { return gaugeOf(c.T, flooded[0], "headcount_http_evictions_total") }
+	evictedBefore := evictions()
 	flood := workload.StartFlood(c.T, flooded[0])
 	flood.AwaitRefusal(c.T)
 	c.wantProgress(c.members(), nil)
 	return func() {
 		outcomes := flood.Stop()
 		c.T.Logf("the bulk requests to %s: %v", flooded[0].ID, outcomes)
-		if outcomes["200"] == 0 || outcomes["partly-applied"]+outcomes["outcome-unknown"] > (outcomes["200"]+outcomes["503"])/100 {
+
+		// The senders and their links share the nodes' processors, so some may be slow enough to lose their requests.
+		evicted := min(evictions()-evictedBefore, outcomes["partly-applied"])
+		if outcomes["200"] == 0 || outcomes["partly-applied"]+outcomes["outcome-unknown"]-evicted > (outcomes["200"]+outcomes["503"])/100 {
 			c.T.Errorf("under overload, the bulk requests got %v", outcomes)
 		}
 		c.done(flooded)

@@ -201,7 +201,7 @@ func wantPromptRequests(t *testing.T, n *harness.Node) {
 	}
 }
 
-func gaugeOf(t *testing.T, n *harness.Node, name string) int {
+func gaugeOf(t testing.TB, n *harness.Node, name string) int {
 	got, err := harness.SendWithin(t.Context(), time.Minute, harness.Request{Method: "GET", URL: n.Base + "/metrics"})
 	sample := regexp.MustCompile(`(?m)^` + name + ` (\S+)$`).FindSubmatch(got.Body)
 	if err != nil || sample == nil {

@@ -39,18 +39,22 @@ type Flood struct {
 // they give no rows in PostgreSQL.
 func StartFlood(t testing.TB, n *harness.Node) *Flood {
 	t.Helper()
-	bodyOf := func(lifetime string) (body []byte) {
+	requestOf := func(lifetime string) []byte {
+		var body []byte
 		for i := range floodRecords {
 			body = fmt.Appendf(body, "{\"ID\":\"%s%d\",\"segment\":%q,\"expiresIn\":%q}\n", floodSegment, i%1000, floodSegment, lifetime)
 		}
-		return body
+		return fmt.Appendf(nil, "POST /users HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", n.HTTP, len(body), body)
 	}
 	harness.Eventually(t, time.Minute, "the first request of a flood", func() error {
-		return harness.WantReply(http.MethodPost, n.Base+"/users", string(bodyOf("2d")), http.StatusOK, "", "Content-Type: application/x-ndjson")
+		outcome, _, err := exchange(n, requestOf("2d"))
+		if err == nil && outcome != "200" {
+			return fmt.Errorf("its outcome is %s", outcome)
+		}
+		return err
 	})
 	ctx, stop := context.WithCancel(t.Context())
-	f, body := &Flood{stop: stop, outcomes: map[string]int{}}, bodyOf("1d")
-	request := fmt.Appendf(nil, "POST /users HTTP/1.1\r\nHost: %s\r\nContent-Type: application/x-ndjson\r\nContent-Length: %d\r\n\r\n%s", n.HTTP, len(body), body)
+	f, request := &Flood{stop: stop, outcomes: map[string]int{}}, requestOf("1d")
 	for range floodSenders {
 		f.sending.Go(func() {
 			for ctx.Err() == nil {
