@@ -62,19 +62,26 @@ func TestListIsReplacedOnce(t *testing.T) {
 	long(t)
 	c := newTestCluster(t, 3, 4)
 	c.startAll()
+	replace := func(n *Node) ([]ShardIndex, error) { // like throughElections, but for any goroutine
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(100 * time.Millisecond) {
+			at, err := n.Replace([]byte("sports"), []byte("sports-new"), nil)
+			if !mayBeAnElection(err) || time.Now().After(deadline) {
+				return at, err
+			}
+		}
+	}
 	for size := 50; size < 60; size++ {
 		c.upload(c.nodes["n1"], "sports-new", size)
 		var asking sync.WaitGroup
 		for id, n := range c.nodes {
 			asking.Go(func() {
-				at, err := n.Replace([]byte("sports"), []byte("sports-new"), nil)
-				var gone *NotFound
-				var open *Unknown
-				if errors.As(err, &gone) || errors.As(err, &open) {
+				at, err := replace(n)
+				if errors.As(err, new(*NotFound)) {
 					return // another request was faster
 				}
 				if err != nil {
 					t.Errorf("replacing on %s: %v", id, err)
+					return
 				}
 				if n, err := c.nodes["n3"].Count(Read{Min: at}, []byte("sports")); n != int64(size) || err != nil {
 					t.Errorf("%d users after the replacement on %s, %v, want %d", n, id, err, size)
@@ -87,7 +94,7 @@ func TestListIsReplacedOnce(t *testing.T) {
 				return n.document.Applied().Replacement == nil && n.groups.Cluster().Status().Applied == n.groups.Cluster().LastIndex()
 			}, func() any { return n.document.Applied() })
 		}
-		_, err := c.nodes["n2"].Replace([]byte("sports"), []byte("sports-new"), nil)
+		_, err := replace(c.nodes["n2"])
 		if _, ok := errors.AsType[*NotFound](err); !ok {
 			t.Errorf("a replacement with what is gone: %v", err)
 		}

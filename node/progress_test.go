@@ -92,12 +92,9 @@ func TestAStalledLeaderHandsOver(t *testing.T) {
 	stalled := c.nodes["n1"].shards.Core().Shards[0].Replica.Load()
 	hold(t, c.nodes["n1"], stalled)
 	eventually(t, "another leads", func() bool { return !stalled.Group.IsLeader() }, func() any { return nil })
+	c.upload(c.nodes["n2"], "s", 100)
 	if stalled.Damage() != nil {
-		t.Error("it led until it was given up")
-	}
-	// One attempt: repeated ones would also succeed if writes had to wait until the replica is given up.
-	if _, err := c.nodes["n2"].WriteAll(newUsers("s", 100), make([]fsm.Status, 100)); err != nil {
-		t.Fatal(err)
+		t.Error("writes had to wait until the replica was given up")
 	}
 }
 
